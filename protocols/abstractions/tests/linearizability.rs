@@ -61,6 +61,37 @@ impl Generated for KeyValue {
     }
 }
 
+/// A register without versions: a write may leave it as it is. The request 0 reads it, and all others write themselves.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+struct PlainRegister;
+
+impl Service for PlainRegister {
+    type Request = u8;
+    type Reply = u8;
+    type State = u8;
+
+    fn apply(state: &mut u8, request: &u8, _: LocalTime) -> u8 {
+        if !Self::reads(request) {
+            *state = *request;
+        }
+        *state
+    }
+
+    fn reads(request: &u8) -> bool {
+        *request == 0
+    }
+}
+
+impl Generated for PlainRegister {
+    fn request(random: &mut ChaCha8Rng) -> u8 {
+        random.random_range(0..3)
+    }
+
+    fn reply(_: &u8, random: &mut ChaCha8Rng) -> u8 {
+        random.random_range(0..3)
+    }
+}
+
 /// A history of one to `most` calls that overlap at random: answered as an atomic object would, and then some of it changed.
 fn history<S: Generated>(random: &mut ChaCha8Rng, most: u64) -> Vec<Operation<S>> {
     let count = random.random_range(1..=most);
@@ -221,6 +252,33 @@ fn agrees_with_all_orders_on_counters() {
 fn agrees_with_all_orders_on_registers() {
     let linearizable = agree::<KeyValue>(2_000);
     assert!((600..1_400).contains(&linearizable), "{linearizable}");
+}
+
+#[test]
+fn agrees_with_all_orders_where_a_value_is_written_again() {
+    let linearizable = agree::<PlainRegister>(2_000);
+    assert!((600..1_800).contains(&linearizable), "{linearizable}");
+}
+
+/// Any of 2^30 sets of writes may have taken effect, and none explains that the value is gone.
+#[test]
+fn a_stale_read_is_found_among_many_pending_writes() {
+    let call = |request, begun, response| Operation::<KeyValue> {
+        request,
+        begun,
+        response,
+        guess: Operation::<KeyValue>::NO_GUESS,
+    };
+    let put = |value: u64| KeyValueRequest::Put("k".into(), value.to_string().as_str().into());
+    let pending = (0..30).map(|at| call(put(at), at, Response::Pending));
+    let mut history: Vec<_> = pending.collect();
+    let (stored, get) = (KeyValueReply::Stored(1), KeyValueRequest::Get("k".into()));
+    history.push(call(put(30), 30, Response::Returned(31, stored)));
+    history.push(call(get, 32, Response::Returned(33, KeyValueReply::Absent)));
+    let Verdict::Unexplained(unexplained) = judge(&history, STEPS) else {
+        panic!("it cannot be explained");
+    };
+    assert_eq!(unexplained.place, 31);
 }
 
 /// So many calls to an atomic object, some `overlap` of them at a time; if some are lost, one in twenty is not answered. The

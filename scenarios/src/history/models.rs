@@ -220,6 +220,11 @@ impl Service for Queue {
     fn reads(_: &QueueRequest) -> bool {
         false
     }
+
+    /// In a history `nil` means that the queue was empty.
+    fn took_effect(_: &QueueRequest, reply: &QueueReply) -> bool {
+        !matches!(reply, QueueReply::Is(value) if value == "nil")
+    }
 }
 
 impl Object for Queue {

@@ -75,7 +75,8 @@ pub trait Service: Clone + Default + Eq + Hash + Debug + 'static {
         None
     }
 
-    /// False if the service refused: the reply says that nothing was changed, though the request was carried out.
+    /// False if the service refused: the reply says that nothing was changed, though the request was carried out. That has to be
+    /// true in every state that gives this reply: the search for a linearization relies on it.
     fn took_effect(_request: &Self::Request, _reply: &Self::Reply) -> bool {
         true
     }

@@ -48,6 +48,8 @@ pub(super) struct History<'a, S: Service> {
     pub(super) returned: Vec<Returned<'a, S>>,
     /// The pending ones, by their requests.
     pub(super) pending: Vec<PendingGroup<'a, S::Request>>,
+    /// How many pending ones there are in all groups.
+    pub(super) pending_count: u32,
 }
 
 /// An operation that returned.
@@ -109,7 +111,13 @@ impl<'a, S: Service> History<'a, S> {
         for group in &mut pending {
             group.guesses.sort();
         }
-        History { returned, pending }
+        let counts = pending.iter().map(|group| group.begun.len());
+        let pending_count = u32::try_from(counts.sum::<usize>()).unwrap_or(u32::MAX);
+        History {
+            returned,
+            pending,
+            pending_count,
+        }
     }
 }
 

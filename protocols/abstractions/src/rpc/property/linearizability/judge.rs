@@ -9,6 +9,10 @@ use crate::rpc::service::Service;
 
 /// To find the first call that cannot be explained, each further search may take this part of the steps that are left.
 const PART: u64 = 3;
+/// The search for replies that it could have had only improves a report. It may take so many steps …
+const OTHER_REPLIES: u64 = 10_000;
+/// … and so many for each call.
+const OTHER_REPLIES_PER_CALL: u64 = 1_000;
 /// How many other replies are tried in place of one that cannot be explained.
 const INSTEAD: usize = 16;
 /// The search for all states in which a history may end may take so many steps …
@@ -154,9 +158,8 @@ impl<S: Service> Start<S> {
             next = usize::midpoint(low, high);
         }
         let (until, place) = ends[high];
-        let instead = steps.up_to(steps.left / PART, |steps| {
-            self.instead(history, until, place, steps)
-        });
+        let most = OTHER_REPLIES + OTHER_REPLIES_PER_CALL * history.len() as u64;
+        let instead = steps.up_to(most, |steps| self.instead(history, until, place, steps));
         Unexplained { place, instead }
     }
 

@@ -11,17 +11,22 @@
 //! A state with the set of operations that have led to it is a *configuration*. What may follow does not depend on their
 //! order, so a configuration is explored once. The recursion is a path of levels, as histories are long.
 //!
-//! An operation that gives its reply and leaves the state as it is, as a read does, may come next whatever else follows: nothing is tried
-//! in its place.
+//! A read that gives its reply may come next whatever else follows, and so may a refusal: the search tries nothing in their place. That
+//! is not true of a write that happens to leave the state as it is, because it may be needed after another write.
 //!
 //! A pending operation may have taken effect or not. It is applied only in front of an operation that returned, and only if it
 //! changes the state. Of two ways to one state the one with fewer pending operations allows all that the other does. If no
 //! order explains the next reply, there are many configurations that differ in pending operations alone, so the search looks
 //! first at those that are near: with one pending operation at most in front of each that returned, then two, then four, and
 //! then without a limit.
+//!
+//! If there is no order at all, the sets of pending operations are often too many to try. So the search also solves a relaxed problem, in
+//! which a pending operation may take effect several times and only the total number of them is bounded. If that has no solution, the
+//! history has no linearization.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
+use alloc::vec;
 use alloc::vec::Vec;
 
 use sim_core::kernel::canonical::digest;
@@ -105,13 +110,24 @@ pub(super) struct Search<'a, S: Service> {
     ends: Vec<(u32, Used)>,
     /// The latest time up to which some order explains all replies.
     furthest: u64,
-    /// How many pending operations are tried in a row.
-    chain_max: u32,
+    /// How far from the guesses to look.
+    reach: Reach,
     /// More could have been tried.
     cut_short: bool,
     /// The search collects other replies that this operation might have returned.
     watched: Option<usize>,
     pub(super) instead: Vec<S::Reply>,
+}
+
+/// How far from the guesses the search looks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Reach {
+    /// Between two returned operations, the order departs from the guesses for at most so many pending ones.
+    Near(u32),
+    /// Pending operations may take effect several times.
+    Relaxed,
+    /// Everywhere.
+    All,
 }
 
 /// A level of the depth-first search: all orders that contain the same returned operations so far.
@@ -135,7 +151,7 @@ struct Configuration {
     state: u32,
     /// The pending operations in the order.
     used: Used,
-    /// How many of them come after the last returned one.
+    /// How often the order has departed from the guesses since its last returned operation.
     chain: u32,
     /// When the last operation probably took effect.
     now: u64,
@@ -171,7 +187,7 @@ impl<'a, S: Service> Search<'a, S> {
             seen: BTreeMap::new(),
             ends: Vec::new(),
             furthest: 0,
-            chain_max: u32::MAX,
+            reach: Reach::All,
             cut_short: false,
             watched: None,
             instead: Vec::new(),
@@ -191,33 +207,41 @@ impl<'a, S: Service> Search<'a, S> {
         goal: Goal,
         steps: &mut Steps,
     ) -> SearchResult<S> {
-        let near: &[u32] = if goal == Goal::One { &[1, 2, 4] } else { &[] };
-        for chain_max in near {
+        let first = [
+            Reach::Near(1),
+            Reach::Relaxed,
+            Reach::Near(2),
+            Reach::Near(4),
+        ];
+        for reach in first.into_iter().filter(|_| goal == Goal::One) {
             let explored = steps.up_to(steps.left / 8, |steps| {
-                self.explore_near(starts, goal, *chain_max, steps)
+                self.explore_within(reach, starts, goal, steps)
             });
             match explored {
-                SearchResult::Explained(_) => return explored,
+                SearchResult::Explained(_) if reach != Reach::Relaxed => return explored,
                 SearchResult::Impossible(_) if !self.cut_short => return explored,
-                SearchResult::Impossible(_) | SearchResult::Undecided => (),
+                _ => (),
             }
         }
-        self.explore_near(starts, goal, u32::MAX, steps)
+        self.explore_within(Reach::All, starts, goal, steps)
     }
 
-    fn explore_near(
+    fn explore_within(
         &mut self,
+        reach: Reach,
         starts: &[PossibleState<S>],
         goal: Goal,
-        chain_max: u32,
         steps: &mut Steps,
     ) -> SearchResult<S> {
-        (self.chain_max, self.cut_short) = (chain_max, false);
+        (self.reach, self.cut_short) = (reach, false);
         self.path.clear();
         self.seen.clear();
         for start in starts {
             let mut used = start.used.clone();
             used.resize(self.history.pending.len(), 0);
+            if reach == Reach::Relaxed {
+                used = vec![used.iter().sum()];
+            }
             let configuration = Configuration {
                 state: self.states.number(start.state.clone()),
                 used: used.into(),
@@ -247,10 +271,10 @@ impl<'a, S: Service> Search<'a, S> {
         let Some(level) = self.path.last_mut() else {
             return true;
         };
-        let next = level.next(self.history, self.chain_max, &mut self.cut_short);
+        let next = level.next(self.history, self.reach, &mut self.cut_short);
         let Some((configuration, next)) = next else {
             match level.later.pop_front() {
-                Some(configuration) => level.expand(self.history, configuration),
+                Some(configuration) => level.expand(self.history, self.reach, configuration),
                 None => drop(self.path.pop()),
             }
             return true;
@@ -276,7 +300,8 @@ impl<'a, S: Service> Search<'a, S> {
             LocalTime::default(),
         );
         if reply != *returned.reply {
-            if self.watched == Some(place) && !self.instead.contains(&reply) {
+            let is_watched = self.watched == Some(place) && self.reach != Reach::Relaxed;
+            if is_watched && !self.instead.contains(&reply) {
                 self.instead.push(reply);
             }
             return;
@@ -284,7 +309,9 @@ impl<'a, S: Service> Search<'a, S> {
         let before = configuration.state;
         configuration.state = self.states.number(state);
         configuration.chain = 0;
+        let request = &returned.operation.request;
         if configuration.state == before
+            && (S::reads(request) || !S::took_effect(request, &reply))
             && let Some(level) = self.path.last_mut()
         {
             level.expansions.pop();
@@ -308,12 +335,17 @@ impl<'a, S: Service> Search<'a, S> {
             return;
         }
         configuration.state = self.states.number(state);
-        Rc::make_mut(&mut configuration.used)[group] += 1;
+        let counted = if self.reach == Reach::Relaxed {
+            0
+        } else {
+            group
+        };
+        Rc::make_mut(&mut configuration.used)[counted] += 1;
         let Some(level) = self.path.last_mut() else {
             return;
         };
         match is_new(&mut self.seen, &level.linearized, &configuration) {
-            true if first => level.expand(self.history, configuration),
+            true if first => level.expand(self.history, self.reach, configuration),
             true => level.later.push_back(configuration),
             false => (),
         }
@@ -327,8 +359,10 @@ impl<'a, S: Service> Search<'a, S> {
         let count = self.history.returned.len();
         if linearized.missing(count).next().is_some() {
             let mut level = Level::new(self.history, linearized);
-            self.furthest = self.furthest.max(level.horizon);
-            level.expand(self.history, configuration);
+            if self.reach != Reach::Relaxed {
+                self.furthest = self.furthest.max(level.horizon);
+            }
+            level.expand(self.history, self.reach, configuration);
             self.path.push(level);
         } else {
             let Configuration { state, used, .. } = configuration;
@@ -387,13 +421,24 @@ impl Level {
     }
 
     /// Explores this configuration next.
-    fn expand<S: Service>(&mut self, history: &History<'_, S>, configuration: Configuration) {
+    fn expand<S: Service>(
+        &mut self,
+        history: &History<'_, S>,
+        reach: Reach,
+        configuration: Configuration,
+    ) {
+        let is_relaxed = reach == Reach::Relaxed;
         let may_be_next = |group: &usize| {
-            let begun = history.pending[*group].begun(configuration.used[*group]);
+            let used = match is_relaxed {
+                true if configuration.used[0] >= history.pending_count => return false,
+                true => 0,
+                false => configuration.used[*group],
+            };
+            let begun = history.pending[*group].begun(used);
             begun.is_some_and(|begun| begun <= self.horizon)
         };
         self.expansions.push(Expansion {
-            has_due: true,
+            has_due: !is_relaxed,
             tried: 0,
             pending: (0..history.pending.len()).filter(may_be_next).collect(),
             configuration,
@@ -404,9 +449,13 @@ impl Level {
     fn next<S: Service>(
         &mut self,
         history: &History<'_, S>,
-        chain_max: u32,
+        reach: Reach,
         cut_short: &mut bool,
     ) -> Option<(Configuration, Next)> {
+        let chain_max = match reach {
+            Reach::Near(chain_max) => chain_max,
+            Reach::Relaxed | Reach::All => u32::MAX,
+        };
         while let Some(expansion) = self.expansions.last_mut() {
             let configuration = &mut expansion.configuration;
             if expansion.has_due && configuration.now < self.until {
@@ -415,7 +464,12 @@ impl Level {
                 let next = expansion.pending.iter().map(guess).min();
                 if let Some((guess, group)) = next.filter(|(guess, _)| *guess < self.until) {
                     configuration.now = guess;
-                    return Some((configuration.clone(), Next::Due(group)));
+                    let due = configuration.clone();
+                    configuration.chain += 1;
+                    if due.chain <= chain_max {
+                        return Some((due, Next::Due(group)));
+                    }
+                    *cut_short = true;
                 }
                 expansion.has_due = false;
             }
