@@ -3,7 +3,8 @@
 //! Source: Attiya, Bar-Noy and Dolev 1995 ("Sharing memory robustly in message-passing systems") for one writer; Lynch and Shvartsman
 //! 1997 for several; CGR ch. 4 (Read-Impose Write-Majority, Read-Impose Write-Consult-Majority). Needs perfect links, offers an atomic
 //! register. Cost: 4(n−1) messages and four message delays an operation; 2(n−1) and two for a write if there is one writer, and for
-//! a read that writes nothing back. Model: crash-recovery with stable storage, a majority up while an operation goes on.
+//! a read that writes nothing back. Model: crash-recovery with stable storage, a majority up in the end. A perfect link promises
+//! nothing to a process that crashes, so a replica says when it has recovered, and is asked again.
 //! Where it fails: without enough replicas an operation waits. If a read quorum and a write quorum have no replica in common
 //! (R + W ≤ n), reads are stale. Without the write-back of reads, a later read may return an older value.
 
@@ -61,6 +62,8 @@ pub enum QuorumMessage<V> {
     Store(u64, Versioned<V>),
     /// I hold it, or something newer.
     Stored(u64),
+    /// I was down, and may have missed a question or not answered it.
+    Recovered,
 }
 
 /// Nobody counts so far.
@@ -76,7 +79,7 @@ impl<V> QuorumMessage<V> {
         match self {
             QuorumMessage::Held(_, held) => held.as_ref().is_none_or(exists),
             QuorumMessage::Store(_, held) => exists(held),
-            QuorumMessage::Query(_) | QuorumMessage::Stored(_) => true,
+            QuorumMessage::Query(_) | QuorumMessage::Stored(_) | QuorumMessage::Recovered => true,
         }
     }
 }
@@ -89,6 +92,7 @@ impl<V: fmt::Display> fmt::Display for QuorumMessage<V> {
             QuorumMessage::Held(_, Some(held)) => write!(f, "Held{{{held}}}"),
             QuorumMessage::Store(_, held) => write!(f, "Store{{{held}}}"),
             QuorumMessage::Stored(_) => f.write_str("Stored"),
+            QuorumMessage::Recovered => f.write_str("Recovered"),
         }
     }
 }
@@ -190,6 +194,9 @@ impl<V: Payload, Q: AtLeast<Perfect>> Protocol for QuorumRegister<V, Q> {
         match event {
             Event::Boot(boot) => {
                 self.number = u64::from(boot.incarnation) << 32;
+                if boot.is_recovery() {
+                    fx.send(Group::Others, QuorumMessage::Recovered);
+                }
                 self.held = boot.disk;
                 if let Some(held) = &self.held.0 {
                     fx.indicate(Reply::Changed(vec![held.value.clone()]));
@@ -243,6 +250,14 @@ impl<V: Payload, Q: AtLeast<Perfect>> QuorumRegister<V, Q> {
                     self.end(vec![value], fx);
                 }
             }
+            QuorumMessage::Recovered => match &self.phase {
+                _ if self.answered.contains(&from) => (),
+                Phase::Idle => (),
+                Phase::Querying(_) => fx.send(from, QuorumMessage::Query(self.number)),
+                Phase::Storing(value) => {
+                    fx.send(from, QuorumMessage::Store(self.number, value.clone()))
+                }
+            },
             // The answer to a phase that is over.
             QuorumMessage::Held(..) | QuorumMessage::Stored(_) => (),
         }

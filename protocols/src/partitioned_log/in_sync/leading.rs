@@ -164,6 +164,7 @@ impl<Q: AtLeast<FairLoss>> Leading<Q> {
             let msg = Replication::Truncate {
                 epoch: journal.term.epoch,
                 upto: journal.parting(upto, last),
+                of: (upto, last),
             };
             return fx.send(from, Either::Right(msg));
         }

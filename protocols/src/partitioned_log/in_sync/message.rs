@@ -99,6 +99,8 @@ pub enum Replication {
         epoch: u32,
         /// This place.
         upto: u64,
+        /// The journal that this is about: its length, and the epoch of its last change.
+        of: (u64, u32),
     },
 }
 
@@ -122,7 +124,9 @@ impl fmt::Display for Replication {
                 from,
                 changes,
             } => write!(f, "Append{{e{epoch} from {from}, {}}}", changes.len()),
-            Replication::Truncate { epoch, upto } => write!(f, "Truncate{{e{epoch} to {upto}}}"),
+            Replication::Truncate { epoch, upto, .. } => {
+                write!(f, "Truncate{{e{epoch} to {upto}}}")
+            }
         }
     }
 }

@@ -91,8 +91,11 @@ impl<Q: AtLeast<FairLoss>> Replica<Q> {
                     self.fetch(fx);
                 }
             }
-            (Either::Right(Replication::Truncate { epoch, upto }), None) => {
-                if is_leader && is_now(epoch) && upto < self.journal.len() {
+            (Either::Right(Replication::Truncate { epoch, upto, of }), None) => {
+                // A late copy would cut off changes that this follower has fetched and confirmed since.
+                let len = self.journal.len();
+                let is_current = of == (len, self.journal.epoch_before(len));
+                if is_leader && is_now(epoch) && is_current && upto < len {
                     fx.mark("truncated");
                     self.write(Entry::Truncated(upto), fx);
                     self.fetch(fx);

@@ -220,8 +220,10 @@ fn a_follower_drops_what_the_leader_does_not_have() {
     assert_eq!(replication(&mut rig, LEADER, append(0)), [], "a copy");
     assert_eq!(replication(&mut rig, LEADER, append(5)), [], "a gap");
     let (epoch, upto) = (1, 0);
-    let truncate = Replication::Truncate { epoch, upto };
-    let again = replication(&mut rig, LEADER, truncate);
+    let truncate = |of| Replication::Truncate { epoch, upto, of };
+    let late = replication(&mut rig, LEADER, truncate((1, 0)));
+    assert_eq!(late, [], "it is about an earlier journal");
+    let again = replication(&mut rig, LEADER, truncate((1, 1)));
     assert_eq!(again, [(LEADER, Either::Right(fetch(0, 0)))]);
     assert!(rig.marks().contains(&"truncated"));
 }
