@@ -37,16 +37,12 @@ pub fn finish(folder: &Path, merged: &Merged) -> io::Result<Finished> {
     } = merged;
     let judged = judge(description, rows);
     let columns = columns(rows);
-    let (mut lines, mut table) = (
-        String::new(),
-        csv(columns.iter().map(|name| (*name).to_owned())),
-    );
+    let (mut lines, mut table) = (String::new(), csv(columns.iter()));
     for row in rows {
-        lines.push_str(&row.under(&columns).line());
+        let row = row.under(&columns);
+        lines.push_str(&row.line());
         lines.push('\n');
-        table.push_str(&csv(columns
-            .iter()
-            .map(|name| row.get(name).unwrap_or_default())));
+        table.push_str(&csv(row.values()));
     }
     fs::create_dir_all(folder).map_err(|error| at(folder, &error))?;
     put(&folder.join("runs.jsonl"), &lines)?;
@@ -68,8 +64,8 @@ pub fn finish(folder: &Path, merged: &Merged) -> io::Result<Finished> {
 /// The columns of all rows: those of the variants may differ in what they measure.
 fn columns(rows: &[Row]) -> Vec<&str> {
     let (mut params, mut others): (Vec<&str>, Vec<&str>) = (Vec::new(), Vec::new());
-    for row in rows {
-        let (its_params, its_others) = row.sections();
+    for alike in rows.chunk_by(|one, next| one.names().eq(next.names())) {
+        let (its_params, its_others) = alike[0].sections();
         for (all, its) in [(&mut params, its_params), (&mut others, its_others)] {
             for name in its {
                 if !all.contains(&name) {
@@ -166,7 +162,7 @@ fn summary(rows: &[Row], columns: &[&str]) -> String {
         "theory",
     ];
     let head = first.iter().chain(&params).chain(&last);
-    let mut table = csv(head.map(|name| (*name).to_owned()));
+    let mut table = csv(head);
     for point in points(rows) {
         let named = first.iter().chain(&params);
         let tally = point.tally();
@@ -200,15 +196,16 @@ fn figures(point: &Point<'_>, metric: &str) -> Option<Vec<String>> {
 }
 
 /// A line of CSV (RFC 4180).
-fn csv(cells: impl Iterator<Item = String>) -> String {
-    let quoted = |cell: String| {
-        if cell.contains([',', '"', '\n', '\r']) {
-            format!("\"{}\"", cell.replace('"', "\"\""))
-        } else {
-            cell
+fn csv(cells: impl Iterator<Item = impl AsRef<str>>) -> String {
+    let mut line = String::new();
+    for cell in cells {
+        let cell = cell.as_ref();
+        match cell.contains([',', '"', '\n', '\r']) {
+            true => line.extend(["\"", &cell.replace('"', "\"\""), "\","]),
+            false => line.extend([cell, ","]),
         }
-    };
-    let mut line = cells.map(quoted).collect::<Vec<_>>().join(",");
+    }
+    line.pop();
     line.push('\n');
     line
 }

@@ -18,7 +18,7 @@ pub struct Point<'r> {
 pub fn points(rows: &[Row]) -> Vec<Point<'_>> {
     let mut points: Vec<Point<'_>> = Vec::new();
     for row in rows {
-        let key = |row: &Row| (row.get("point"), row.get("variant"));
+        let key = |row| (Row::json(row, "point"), Row::json(row, "variant"));
         match points.last_mut() {
             Some(point) if key(point.rows[0]) == key(row) => point.rows.push(row),
             _ => points.push(Point { rows: vec![row] }),
@@ -59,10 +59,7 @@ impl Point<'_> {
     /// What a column has in each run, where it has something.
     #[must_use]
     pub fn numbers(&self, column: &str) -> Vec<f64> {
-        self.rows
-            .iter()
-            .filter_map(|row| row.number(column))
-            .collect()
+        Row::numbers(&self.rows, column)
     }
 
     /// What none of its runs has reached.

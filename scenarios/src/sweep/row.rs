@@ -1,5 +1,6 @@
 //! One run as a row of the table: names and values, the same in JSON and in CSV.
 
+use std::borrow::Cow;
 use std::fmt;
 
 use serde::de::{Deserializer, MapAccess, Visitor};
@@ -31,7 +32,12 @@ const BUILD: &str = "build";
 
 /// A row: columns in order, each with its value as JSON.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Row(Vec<(String, String)>);
+pub struct Row {
+    /// Names and values, one behind the other: a text for each would take longer than a short run.
+    text: String,
+    /// Where each name begins, where its value begins, and where that ends.
+    cells: Vec<[usize; 3]>,
+}
 
 impl Row {
     /// What came of a run.
@@ -43,7 +49,7 @@ impl Row {
         theory: &[(String, Option<f64>)],
     ) -> Row {
         let (_, variant) = scenario.name_and_variant();
-        let mut row = Row(Vec::new());
+        let mut row = Row::new();
         row.text("run", &planned.id);
         row.put("point", planned.point.to_string());
         row.put("replicate", planned.replicate.to_string());
@@ -85,7 +91,7 @@ impl Row {
             (UNDECIDED, undecided),
         ] {
             if names.is_empty() {
-                row.put(column, "null".to_owned());
+                row.put(column, "null");
             } else {
                 row.text(column, &names.join(AND));
             }
@@ -113,12 +119,43 @@ impl Row {
         row
     }
 
-    fn put(&mut self, name: &str, json: String) {
-        self.0.push((name.to_owned(), json));
+    fn new() -> Row {
+        Row {
+            text: String::with_capacity(768),
+            cells: Vec::with_capacity(40),
+        }
+    }
+
+    fn put(&mut self, name: &str, json: impl AsRef<str>) {
+        let start = self.text.len();
+        self.text.push_str(name);
+        self.text.push_str(json.as_ref());
+        self.cells
+            .push([start, start + name.len(), self.text.len()]);
     }
 
     fn text(&mut self, name: &str, text: &str) {
-        self.put(name, serde_json::Value::from(text).to_string());
+        let mut json = String::with_capacity(text.len() + 2);
+        quote(&mut json, text);
+        self.put(name, json);
+    }
+
+    /// The name of each column, and its value as JSON.
+    fn columns(&self) -> impl DoubleEndedIterator<Item = (&str, &str)> {
+        self.cells
+            .iter()
+            .map(|&[name, value, end]| (&self.text[name..value], &self.text[value..end]))
+    }
+
+    /// The names of its columns.
+    pub(super) fn names(&self) -> impl DoubleEndedIterator<Item = &str> {
+        self.columns().map(|(name, _)| name)
+    }
+
+    /// Its values as texts; null is empty.
+    pub(super) fn values(&self) -> impl Iterator<Item = Cow<'_, str>> {
+        self.columns()
+            .map(|(_, json)| unquoted(if json == "null" { "" } else { json }))
     }
 
     /// Reads a line of JSON. `None` if it is not one object of plain values with the columns that every row has.
@@ -127,13 +164,10 @@ impl Row {
         let mut json = serde_json::Deserializer::from_str(line);
         let row = json.deserialize_map(Columns).ok()?;
         json.end().ok()?;
-        let plain = |(_, value): &(String, String)| !value.starts_with(['{', '[']);
-        let is_row = row.0.iter().all(plain)
-            && row
-                .0
-                .iter()
-                .zip(FIRST)
-                .all(|((name, _), first)| name == first)
+        let is_row = row
+            .columns()
+            .all(|(_, value)| !value.starts_with(['{', '[']))
+            && row.names().zip(FIRST).all(|(name, first)| name == first)
             && row.place(VERDICT).is_some_and(|place| place >= FIRST.len());
         is_row.then_some(row)
     }
@@ -141,12 +175,13 @@ impl Row {
     /// As a line of JSON, without its end.
     #[must_use]
     pub fn line(&self) -> String {
-        let mut out = String::from("{");
-        for (place, (name, value)) in self.0.iter().enumerate() {
+        let mut out = String::with_capacity(2 * self.text.len());
+        out.push('{');
+        for (place, (name, value)) in self.columns().enumerate() {
             if place > 0 {
                 out.push(',');
             }
-            out.push_str(&serde_json::Value::from(name.as_str()).to_string());
+            quote(&mut out, name);
             out.push(':');
             out.push_str(value);
         }
@@ -164,36 +199,51 @@ impl Row {
     /// Reads a line of a part: the row, and which build made it; "" if that is not said.
     pub(super) fn parse_with_build(line: &str) -> Option<(Row, String)> {
         let mut row = Row::parse(line)?;
-        let has_build = row.0.last().is_some_and(|(name, _)| name == BUILD);
+        let has_build = row.names().next_back() == Some(BUILD);
         let build = has_build.then(|| row.get(BUILD)).flatten();
-        if has_build {
-            row.0.pop();
+        if let Some([start, ..]) = row.cells.pop_if(|_| has_build) {
+            row.text.truncate(start);
         }
         Some((row, build.unwrap_or_default()))
     }
 
     fn place(&self, name: &str) -> Option<usize> {
-        self.0.iter().position(|(known, _)| known == name)
+        let is_it = |&[start, end, _]: &[usize; 3]| {
+            end - start == name.len() && self.text[start..end] == *name
+        };
+        self.cells.iter().position(is_it)
     }
 
     /// A value as JSON; `None` if it is absent or null.
     #[must_use]
     pub fn json(&self, name: &str) -> Option<&str> {
-        let (_, value) = self.0.get(self.place(name)?)?;
+        let [_, start, end] = self.cells[self.place(name)?];
+        let value = &self.text[start..end];
         (value != "null").then_some(value)
     }
 
     /// A value as text.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<String> {
-        let json = self.json(name)?;
-        Some(serde_json::from_str(json).unwrap_or_else(|_| json.to_owned()))
+        Some(unquoted(self.json(name)?).into_owned())
     }
 
     /// A number.
     #[must_use]
     pub fn number(&self, name: &str) -> Option<f64> {
         self.json(name)?.parse().ok()
+    }
+
+    /// The numbers that these rows have in one column. Most often all have it in the same place, which is tried first.
+    pub(super) fn numbers(rows: &[&Row], column: &str) -> Vec<f64> {
+        let usual = rows.first().and_then(|row| row.place(column));
+        let number = |row: &&Row| match usual.and_then(|place| row.cells.get(place)) {
+            Some(&[name, value, end]) if row.text[name..value] == *column => {
+                row.text[value..end].parse().ok()
+            }
+            _ => row.number(column),
+        };
+        rows.iter().filter_map(number).collect()
     }
 
     /// The id of the run.
@@ -203,21 +253,22 @@ impl Row {
     }
 
     /// The same with these columns; null where it has nothing.
-    pub(super) fn under(&self, columns: &[&str]) -> Row {
-        let value = |name: &&str| self.json(name).unwrap_or("null").to_owned();
-        let cells = columns.iter().map(|name| ((*name).to_owned(), value(name)));
-        Row(cells.collect())
+    pub(super) fn under(&self, columns: &[&str]) -> Cow<'_, Row> {
+        if self.names().eq(columns.iter().copied()) {
+            return Cow::Borrowed(self);
+        }
+        let mut row = Row::new();
+        for name in columns {
+            row.put(name, self.json(name).unwrap_or("null"));
+        }
+        Cow::Owned(row)
     }
 
     /// The names of the parameters' columns, and those of all others behind them.
     pub(super) fn sections(&self) -> (Vec<&str>, Vec<&str>) {
-        let verdict = self.place(VERDICT).unwrap_or(self.0.len());
-        let params = self.0[FIRST.len().min(verdict)..verdict].iter();
-        let others = self.0[verdict..].iter();
-        (
-            params.map(|(name, _)| name.as_str()).collect(),
-            others.map(|(name, _)| name.as_str()).collect(),
-        )
+        let verdict = self.place(VERDICT).unwrap_or(self.cells.len());
+        let params = self.names().take(verdict).skip(FIRST.len());
+        (params.collect(), self.names().skip(verdict).collect())
     }
 
     /// The column of a parameter.
@@ -229,6 +280,27 @@ impl Row {
             .position(|known| *known == name)
             .or_else(|| params.iter().position(|known| *known == renamed))
             .and_then(|at| params.get(at).copied())
+    }
+}
+
+/// Appends a text as JSON.
+fn quote(json: &mut String, text: &str) {
+    match text
+        .bytes()
+        .any(|byte| matches!(byte, ..b' ' | b'"' | b'\\'))
+    {
+        true => json.push_str(&serde_json::Value::from(text).to_string()),
+        false => json.extend(["\"", text, "\""]),
+    }
+}
+
+/// A value of JSON as text.
+fn unquoted(json: &str) -> Cow<'_, str> {
+    match json.strip_prefix('"').and_then(|it| it.strip_suffix('"')) {
+        Some(text) if text.contains('\\') => {
+            serde_json::from_str(json).map_or(text.into(), Cow::Owned)
+        }
+        text => text.unwrap_or(json).into(),
     }
 }
 
@@ -312,9 +384,9 @@ impl<'d> Visitor<'d> for Columns {
     }
 
     fn visit_map<A: MapAccess<'d>>(self, mut map: A) -> Result<Row, A::Error> {
-        let mut row = Row(Vec::new());
-        while let Some((name, value)) = map.next_entry::<String, Box<RawValue>>()? {
-            row.put(&name, value.get().to_owned());
+        let mut row = Row::new();
+        while let Some((name, value)) = map.next_entry::<&RawValue, &RawValue>()? {
+            row.put(&unquoted(name.get()), value.get());
         }
         Ok(row)
     }

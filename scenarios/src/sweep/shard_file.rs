@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use super::plan::{Description, Plan};
 use super::row::Row;
 
-/// So many lines are forced to the disk together.
+/// So many lines are forced to the disk together; in a long part a sixteenth of all, as its runs are likely to be short.
 const BATCH: u32 = 32;
 
 /// The first line of the file.
@@ -130,6 +130,7 @@ pub struct ShardFile {
     file: File,
     build: String,
     unsynced: u32,
+    appended: u32,
 }
 
 impl ShardFile {
@@ -162,6 +163,7 @@ impl ShardFile {
             file,
             build: build.to_owned(),
             unsynced: 0,
+            appended: 0,
         };
         let mut done = Done::default();
         match there {
@@ -202,7 +204,8 @@ impl ShardFile {
     pub fn append(&mut self, row: &Row) -> Result<(), Conflict> {
         self.line(&row.line_by(&self.build))?;
         self.unsynced += 1;
-        if self.unsynced >= BATCH {
+        self.appended = self.appended.saturating_add(1);
+        if self.unsynced >= BATCH.max(self.appended / 16) {
             self.sync()?;
         }
         Ok(())
