@@ -24,6 +24,9 @@ pub const FILES: &[LibraryFile] = library! {
         "view-change.ron" "vote-once.ron";
     "byzantine": "authenticated-echo.ron" "bracha.ron" "equivocating-caster.ron" "lowered-quorum.ron" "n-equals-3f.ron"
         "signed-echo.ron" "totality.ron";
+    "chaos": "chaos-agreement.ron" "chaos-byzantine.ron" "chaos-calls.ron" "chaos-detectors.ron" "chaos-exclusion.ron"
+        "chaos-gossip.ron" "chaos-links.ron" "chaos-messaging.ron" "chaos-multicast.ron" "chaos-order.ron" "chaos-registers.ron"
+        "limits.ron";
     "clocks": "clock-condition.ron" "clocked.ron" "concurrency.ron" "concurrent-writes.ron" "lease-drift.ron" "lease-step.ron"
         "lease-wall-clock.ron" "lost-update.ron" "skew-within.ron" "step-back.ron";
     "detectors": "eventually-perfect.ron" "heartbeat.ron" "impatient.ron" "learned-patience.ron" "newcomers.ron" "perfect.ron"

@@ -83,10 +83,7 @@ impl Recipe for ThreePhaseCommit {
     }];
     const WHILE_CALM: &'static [&'static str] = &["abort_validity", "uniform_agreement"];
     // Several nodes are waited for, one after the other.
-    const BEGINNING: Beginning = Beginning {
-        within: "10s",
-        ..Beginning::PLAIN
-    };
+    const BEGINNING: Beginning = Beginning::PATIENT;
     type Port = AtomicCommit;
     type Message = ThreePhaseMessage;
     type Links = Perfect;

@@ -13,7 +13,8 @@ use sim_core::kernel::time::Span;
 use super::bugs;
 use super::over::majority;
 use scenarios::format::{
-    About, Cost, Fields, Mark, Messages, Resilience, one_of, time, time_above_zero, whole,
+    About, Beginning, Cost, Fields, Mark, Messages, Resilience, one_of, time, time_above_zero,
+    whole,
 };
 use scenarios::recipe::Recipe;
 
@@ -57,6 +58,7 @@ impl Recipe for Paxos {
             what: "a message made no sense to who received it",
         },
     ];
+    const BEGINNING: Beginning = Beginning::PATIENT;
     type Port = Consensus<Text, Uniform>;
     type Message = PaxosMessage<Text>;
     type Links = Perfect;

@@ -77,8 +77,8 @@ impl Recipe for InSyncReplicas {
         Metric::level("in_sync", "brokers that have all that is confirmed"),
     ];
     const BEGINNING: Beginning = Beginning {
-        parameters: "in_flight: 1, session: \"3s\"",
-        within: "10s",
+        parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",
+        ..Beginning::PATIENT
     };
     type Port = Cluster<Messaging>;
     type Message = Message;

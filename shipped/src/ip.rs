@@ -8,7 +8,9 @@ use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 use sim_core::kernel::time::Span;
 
-use scenarios::format::{About, Cost, Fields, Mark, Messages, one_named, time_above_zero, whole};
+use scenarios::format::{
+    About, Beginning, Cost, Fields, Mark, Messages, one_named, time_above_zero, whole,
+};
 use scenarios::recipe::Recipe;
 
 /// Parameters of `IpMulticast`, as scenarios write them.
@@ -65,6 +67,7 @@ impl Recipe for IpMulticast {
             what: "a receiver sent a message that it held, in place of the caster",
         },
     ];
+    const BEGINNING: Beginning = Beginning::PATIENT;
     type Port = Multicast<Text, BestEffort>;
     type Message = Frame<Text>;
     type Links = FairLoss;

@@ -11,7 +11,7 @@ use sim_core::kernel::time::Span;
 
 use super::crash_detection::{PROCESS_DETECTED, detect_every};
 use super::over::RELAY_SAVED_A_NODE;
-use scenarios::format::{About, Cost, Fields, Mark, Messages};
+use scenarios::format::{About, Beginning, Cost, Fields, Mark, Messages};
 use scenarios::recipe::Recipe;
 
 /// Parameters of `LazyMulticast`, as scenarios write them.
@@ -35,6 +35,7 @@ impl Recipe for LazyMulticast {
         layers: &["Lazy", "Basic", "ExcludeOnTimeout"],
     };
     const MARKS: &'static [Mark] = &[PROCESS_DETECTED, RELAY_SAVED_A_NODE];
+    const BEGINNING: Beginning = Beginning::PATIENT;
     type Port = Multicast<Text, Reliable>;
     type Message = Either<Stamped<Text>, Heartbeat>;
     type Links = Perfect;

@@ -15,7 +15,7 @@ use super::over::majority;
 use super::partitioned_log::{Log, PartitionedLog, check_record};
 use super::queue::MANY;
 use super::raft::{MARKS as OF_RAFT, settings};
-use scenarios::format::{About, Fields, Mark, Messages, Resilience, structure, whole};
+use scenarios::format::{About, Beginning, Fields, Mark, Messages, Resilience, structure, whole};
 use scenarios::recipe::Recipe;
 
 /// Its parameters.
@@ -56,6 +56,10 @@ impl Recipe for QuorumLog {
         },
     ];
     const LEVELS: &'static [Metric] = PartitionedLog::LEVELS;
+    const BEGINNING: Beginning = Beginning {
+        parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",
+        ..Beginning::PATIENT
+    };
     type Port = Cluster<Messaging>;
     type Message = Either<LogMessage<Command>, Message>;
     type Links = FairLoss;

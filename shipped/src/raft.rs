@@ -11,7 +11,8 @@ use sim_core::kernel::time::Span;
 use super::bugs;
 use super::over::majority;
 use scenarios::format::{
-    About, Code, Fields, Mark, Messages, Problem, Resilience, flag, one_of, time_above_zero, whole,
+    About, Beginning, Code, Fields, Mark, Messages, Problem, Resilience, flag, one_of,
+    time_above_zero, whole,
 };
 use scenarios::recipe::Recipe;
 
@@ -30,6 +31,7 @@ impl Recipe for Raft {
         layers: &["Raft"],
     };
     const MARKS: &'static [Mark] = &MARKS;
+    const BEGINNING: Beginning = Beginning::PATIENT;
     type Port = ReplicatedLog<Text>;
     type Message = Message<Text>;
     type Links = FairLoss;

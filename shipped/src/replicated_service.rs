@@ -14,7 +14,8 @@ use super::raft::{MARKS as OF_RAFT, settings};
 use super::rpc_fields::{idempotency, patience};
 use scenarios::Services;
 use scenarios::format::{
-    About, Code, Fields, Mark, Messages, Problem, Resilience, one_of, structure, time, whole,
+    About, Beginning, Code, Fields, Mark, Messages, Problem, Resilience, one_of, structure, time,
+    whole,
 };
 use scenarios::recipe::Recipe;
 
@@ -87,6 +88,7 @@ impl Recipe for ReplicatedService {
             what: "a message made no sense to who received it",
         },
     ];
+    const BEGINNING: Beginning = Beginning::PATIENT;
     type Port = Rpc<Services>;
     type Message =
         Either<LogMessage<Commit<Request>>, Message<Request, <Services as Service>::Reply>>;

@@ -114,8 +114,8 @@ impl Recipe for RetryRpc {
     )];
     // What is lost is said again only after a while.
     const BEGINNING: Beginning = Beginning {
-        within: "10s",
-        ..Beginning::PLAIN
+        parameters: "retries: 20",
+        ..Beginning::PATIENT
     };
     type Port = Rpc<Services>;
     type Message = Message<<Services as Service>::Request, <Services as Service>::Reply>;

@@ -13,7 +13,8 @@ use sim_core::kernel::time::Span;
 use super::bugs;
 use super::queue::{ALL_COME_BACK, MANY};
 use scenarios::format::{
-    About, Code, Fields, Mark, Messages, Problem, Resilience, list, one_of, time_above_zero, whole,
+    About, Beginning, Code, Fields, Mark, Messages, Problem, Resilience, list, one_of,
+    time_above_zero, whole,
 };
 use scenarios::recipe::Recipe;
 
@@ -42,6 +43,7 @@ impl Recipe for Saga {
         "taken",
         "steps at a service that are done and not compensated",
     )];
+    const BEGINNING: Beginning = Beginning::PATIENT;
     type Port = Cluster;
     type Message = Message;
     type Links = FairLoss;

@@ -8,7 +8,7 @@ use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::time::Span;
 
 use scenarios::format::{
-    About, Fields, Mark, Messages, flag, one_of, time, time_above_zero, whole,
+    About, Beginning, Fields, Mark, Messages, flag, one_of, time, time_above_zero, whole,
 };
 use scenarios::recipe::Recipe;
 
@@ -44,6 +44,10 @@ impl Recipe for Swim {
             what: "an answer was late, or a message made no sense",
         },
     ];
+    const BEGINNING: Beginning = Beginning {
+        parameters: "suspicion: \"2s\", reconnect: \"1s\"",
+        ..Beginning::PATIENT
+    };
     type Port = Detector<EventuallyAccurate>;
     type Message = Message;
     type Links = FairLoss;

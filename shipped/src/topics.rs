@@ -59,8 +59,8 @@ impl Recipe for Topics {
     )];
     // What is lost is said again only after a while.
     const BEGINNING: Beginning = Beginning {
-        within: "10s",
-        ..Beginning::PLAIN
+        parameters: "quality: ExactlyOnce",
+        ..Beginning::PATIENT
     };
     type Port = Cluster;
     type Message = Message;

@@ -11,7 +11,7 @@ use sim_core::kernel::time::Span;
 
 use super::crash_detection::{PROCESS_DETECTED, detect_every};
 use super::over::majority;
-use scenarios::format::{About, Cost, Fields, Mark, Messages, Resilience};
+use scenarios::format::{About, Beginning, Cost, Fields, Mark, Messages, Resilience};
 use scenarios::recipe::Recipe;
 
 /// It has no parameters.
@@ -73,6 +73,7 @@ impl Recipe for UniformAllAck {
         layers: &["AllAck", "Basic", "ExcludeOnTimeout"],
     };
     const MARKS: &'static [Mark] = &[PROCESS_DETECTED];
+    const BEGINNING: Beginning = Beginning::PATIENT;
     type Port = Multicast<Text, Uniform>;
     type Message = Either<Stamped<Text>, Heartbeat>;
     type Links = Perfect;

@@ -89,7 +89,7 @@ fn every_kind_that_is_sent_is_known_before() {
 }
 
 /// The scenario of a file, or a variant of it, with another seed.
-fn with_seed(file: &Path, variant: Option<&str>, seed: u64) -> Scenario {
+pub fn with_seed(file: &Path, variant: Option<&str>, seed: u64) -> Scenario {
     let mut sources = Sources::new();
     let text = fs::read_to_string(file).expect("it can be read");
     let source = sources.add(file.display().to_string(), text);

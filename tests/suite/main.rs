@@ -3,6 +3,7 @@
 mod byzantine;
 mod byzantine_broadcast;
 mod cases;
+mod chaos;
 mod clocks;
 mod conformance;
 mod counts;

@@ -8,7 +8,7 @@ use scenarios::run::{Options, run};
 use scenarios::search::{Chaos, Failure, FaultFamily, Hunt, Runs, Surroundings, shrink};
 use shipped::shipped;
 
-fn surroundings<'s>(sources: &'s Sources, registry: &'s [&'s dyn Entry]) -> Surroundings<'s> {
+pub fn surroundings<'s>(sources: &'s Sources, registry: &'s [&'s dyn Entry]) -> Surroundings<'s> {
     Surroundings {
         sources,
         path: "",
@@ -25,7 +25,7 @@ fn scenario(text: &str) -> Scenario {
 }
 
 /// Nobody stops the work.
-const fn on() -> ControlFlow<()> {
+pub const fn on() -> ControlFlow<()> {
     ControlFlow::Continue(())
 }
 
@@ -93,6 +93,15 @@ fn who_crashes_in_the_scenario_counts_among_the_faulty() {
         workload: [(at: \"1ms\", node: All, do: Propose(One))], expect: [\"eventually termination within 5s\"])";
     assert_eq!(failed_with(text, FaultFamily::Crashes, None), 0);
     assert!(failed_with(text, FaultFamily::Crashes, Some(3)) > 0);
+}
+
+/// Paxos bears disks that are slow, and none that lose what they have confirmed.
+#[test]
+fn disks_lie_only_beyond_what_the_protocol_bears() {
+    let text = "(name: \"s\", nodes: 1, protocol: Paxos, expect: [\"always uniform_agreement\", \"always integrity\"],
+        workload: [(every: \"100ms\", count: 2, node: 0, do: Propose(\"red\")), (at: \"1s\", node: 0, do: Propose(\"blue\"))])";
+    assert_eq!(failed_with(text, FaultFamily::Disks, None), 0);
+    assert!(failed_with(text, FaultFamily::Disks, Some(1)) > 0);
 }
 
 /// With n = 3f, and a quorum of those who answer, two traitors let two messages through only if both tell one lie.

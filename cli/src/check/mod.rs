@@ -13,9 +13,9 @@ use std::thread::available_parallelism;
 use std::time::Instant;
 
 use clap::Args;
-use scenarios::format::range;
+use scenarios::format::{ChaosSettings, Scenario, range};
 use scenarios::registry::Registry;
-use scenarios::search::{Chaos, FaultFamily, Hunt, Runs, Surroundings};
+use scenarios::search::{Chaos, FaultFamily, Hunt, Runs, Shrunk, Surroundings};
 use scenarios::sweep::Shard;
 use sim_core::kernel::time::Span;
 
@@ -30,7 +30,7 @@ use crate::run::{RunArgs, run_all};
 use crate::shrink::{RUNS, beside, keep, smaller};
 use crate::sweep::shard;
 
-use found::{Seen, together};
+use found::{Group, Seen, together};
 use table::{Line, table};
 
 /// So many different failures of a scenario are made small.
@@ -63,11 +63,11 @@ pub struct CheckArgs {
     #[arg(long = "run", value_name = "N", value_parser = whole_number::<u64>, conflicts_with_all = ["seeds", "long", "first"])]
     pub only: Option<u64>,
     /// Draw trouble for each run, no more than the protocol claims to bear: all, or some of crashes, restarts, partitions, pauses,
-    /// delays, latecomers, losses, clocks, traitors
+    /// delays, latecomers, losses, clocks, disks, traitors; in place of `Chaos(..)` in the file
     #[arg(long, value_name = "FAMILIES", num_args = 0..=1, default_missing_value = "all", value_parser = families)]
     pub chaos: Option<Families>,
-    /// With `--chaos`: so many nodes may fail in any way, whatever the protocol claims to bear; disks may be lost, and partitions stay
-    #[arg(long, value_name = "N", requires = "chaos", value_parser = whole_number::<u32>)]
+    /// Draw trouble in which so many nodes may fail in any way, whatever the protocol claims to bear; disks may be lost, and partitions stay
+    #[arg(long, value_name = "N", value_parser = whole_number::<u32>)]
     pub faulty: Option<u32>,
     /// Do one part of the runs: `3/8`, or `auto` to hear it from Slurm, HyperQueue, Kubernetes, PBS, Grid Engine or MPI
     #[arg(long, value_name = "I/N|auto")]
@@ -81,6 +81,23 @@ pub struct CheckArgs {
     /// Where run folders go, and what is left of failures; if nothing is said, `runs`, and beside the scenario
     #[arg(short, long, value_name = "DIR")]
     pub out: Option<PathBuf>,
+}
+
+impl CheckArgs {
+    /// Which trouble is drawn, if any: the command line goes before the file.
+    fn chaos_of(&self, scenario: &Scenario) -> Option<ChaosSettings> {
+        let written = scenario.chaos();
+        let families = match (&self.chaos, written) {
+            (Some(Families(families)), _) | (None, Some(ChaosSettings { families, .. })) => {
+                families.clone()
+            }
+            (None, None) => self
+                .faulty
+                .map(|_| FaultFamily::ALL.map(|(_, family)| family).to_vec())?,
+        };
+        let faulty = self.faulty.or(written.and_then(|chaos| chaos.faulty));
+        Some(ChaosSettings { families, faulty })
+    }
 }
 
 /// Families of trouble.
@@ -152,8 +169,8 @@ pub fn check(out: Out, registry: &Registry, args: &CheckArgs) -> Exit {
                 path: &this.file,
                 registry: registry.entries(),
             },
-            registry,
             planned: this,
+            chaos: args.chaos_of(&this.scenario),
             args,
             shard,
         };
@@ -167,6 +184,15 @@ pub fn check(out: Out, registry: &Registry, args: &CheckArgs) -> Exit {
     if lines.len() > 1 {
         out.answer(format_args!("\n{}\n", table(lines)));
     }
+    let has_drawn = planned
+        .iter()
+        .any(|this| args.chaos_of(&this.scenario).is_some());
+    let is_in_vain = has_drawn && worst == Exit::Held && args.only.is_none();
+    if is_in_vain && files::in_library(registry, Path::new(AIMED)).is_some() {
+        out.note(format_args!(
+            "note: trouble that is drawn seldom hits a rare order of events; faults that wait for an event do, as in `{AIMED}`"
+        ));
+    }
     worst
 }
 
@@ -174,8 +200,8 @@ pub fn check(out: Out, registry: &Registry, args: &CheckArgs) -> Exit {
 struct Checked<'c> {
     out: Out,
     surroundings: Surroundings<'c>,
-    registry: &'c Registry,
     planned: &'c Planned,
+    chaos: Option<ChaosSettings>,
     args: &'c CheckArgs,
     shard: Shard,
 }
@@ -191,8 +217,8 @@ impl Checked<'_> {
             failed: 0,
             smallest: None,
         };
-        let chaos = self.args.chaos.as_ref();
-        let chaos = chaos.map(|Families(families)| Chaos::of(scenario, families, self.args.faulty));
+        let chaos = self.chaos.as_ref();
+        let chaos = chaos.map(|chaos| Chaos::of(scenario, &chaos.families, chaos.faulty));
         for (family, why) in chaos.iter().flat_map(Chaos::left_out) {
             let family = match family {
                 FaultFamily::Crashes => "crashes for good",
@@ -247,27 +273,25 @@ impl Checked<'_> {
         if seen.failures.is_empty() {
             return (self.nothing_broke(&seen, &known), line);
         }
-        let mut exit = Exit::Violated.worst(known.exit);
+        let exit = self.failures(&hunt, seen, &folder, &mut line);
+        (exit.worst(known.exit), line)
+    }
+
+    /// Shrinks each different failure, keeps it in `folder` and reports it, the smallest first.
+    fn failures(&self, hunt: &Hunt<'_>, seen: Seen, folder: &Path, line: &mut Line) -> Exit {
+        let (out, mut exit) = (self.out, Exit::Violated);
         let groups = together(seen.failures);
         let more = groups.len().saturating_sub(FAILURES_MAX);
         let all = groups.len().min(FAILURES_MAX);
-        for (place, mut group) in (1..).zip(groups.into_iter().take(FAILURES_MAX)) {
-            let best = group.best().into_iter();
-            let scenarios =
-                best.filter_map(|(seed, failure)| Some((hunt.scenario(seed)?, failure)));
-            let scenarios: Vec<_> = scenarios.collect();
-            let promise = &group.failure.promise;
-            let what = match all {
-                1 => format!("making {promise} small"),
-                _ => format!("making {promise} small ({place} of {all})"),
-            };
-            let small = match interrupt::asked() {
-                true => None,
-                false => smaller(self.surroundings, &scenarios, self.jobs(), out, &what),
-            };
-            let Some(shrunk) = small else {
+        let groups = (1..=all).zip(groups);
+        let mut groups: Vec<_> = groups
+            .map(|(place, group)| (self.shrink(hunt, &group, place, all), group))
+            .collect();
+        groups.sort_by_key(|(shrunk, _)| shrunk.as_ref().map_or(u64::MAX, |it| it.deliveries));
+        for (shrunk, mut group) in groups {
+            let Some(shrunk) = shrunk else {
                 let (told, again) = (group.found.told(seen.runs), self.again(group.found.first()));
-                out.answer(format_args!("\n{told}: {promise}\n{again}"));
+                out.answer(format_args!("\n{told}: {}\n{again}", group.failure.promise));
                 self.others(&group, seen.runs);
                 continue;
             };
@@ -278,22 +302,31 @@ impl Checked<'_> {
                 false => "made smaller",
             };
             out.answer(format_args!("\n{told}, {small}:\n"));
-            let kept = keep(out, self.surroundings, &folder, &shrunk, self.runs());
-            exit = exit.worst(kept);
+            exit = exit.worst(keep(out, self.surroundings, folder, &shrunk, self.runs()));
             self.others(&group, seen.runs);
-            let messages = shrunk.deliveries;
-            if line
-                .smallest
-                .as_ref()
-                .is_none_or(|(_, least)| messages < *least)
-            {
-                line.smallest = Some((shrunk.failure.promise, messages));
-            }
+            line.smallest
+                .get_or_insert((shrunk.failure.promise, shrunk.deliveries));
         }
         if more > 0 {
             out.answer(format_args!("\n{more} more different failures\n"));
         }
-        (exit, line)
+        exit
+    }
+
+    /// Shrinks the failure that has this place among all; none after Ctrl-C.
+    fn shrink(&self, hunt: &Hunt<'_>, group: &Group, place: usize, all: usize) -> Option<Shrunk> {
+        if interrupt::asked() {
+            return None;
+        }
+        let best = group.best().into_iter();
+        let scenarios = best.filter_map(|(seed, failure)| Some((hunt.scenario(seed)?, failure)));
+        let scenarios: Vec<_> = scenarios.collect();
+        let promise = &group.failure.promise;
+        let what = match all {
+            1 => format!("making {promise} small"),
+            _ => format!("making {promise} small ({place} of {all})"),
+        };
+        smaller(self.surroundings, &scenarios, self.jobs(), self.out, &what)
     }
 
     /// Does one run of the search, and leaves everything of it.

@@ -1,16 +1,14 @@
 //! What a search says of itself: how many runs there were, what broke, what was never reached, and how to repeat a run.
 
 use std::fmt::Write;
-use std::path::Path;
 
 use scenarios::format::{Expectation, Sentence};
 use scenarios::search::FaultFamily;
 
 use super::found::{Group, Seen};
 use super::known::Known;
-use super::{AIMED, Checked, Families};
+use super::{Checked, Families};
 use crate::exit::Exit;
-use crate::files;
 use crate::out::Style;
 use crate::plan::{self, Planned};
 
@@ -18,7 +16,7 @@ impl Checked<'_> {
     /// How many runs there were, and what they left open.
     pub(super) fn summary(&self, seen: &Seen) -> String {
         let name = self.out.style(Style::Strong, &self.planned.scenario.name);
-        let trouble = match self.args.chaos {
+        let trouble = match self.chaos {
             Some(_) => ", each with other trouble",
             None => "",
         };
@@ -65,7 +63,7 @@ impl Checked<'_> {
             is_of_calm_runs && one.is_asked() && !asked.contains(&one.text)
         };
         let mut left_out = scenario.expect.iter().filter(is_left_out);
-        if let Some(first) = left_out.next().filter(|_| self.args.chaos.is_some()) {
+        if let Some(first) = left_out.next().filter(|_| self.chaos.is_some()) {
             let (name, text) = (&scenario.name, &first.text);
             let others = match left_out.count() {
                 0 => String::new(),
@@ -102,12 +100,6 @@ impl Checked<'_> {
             let pass = out.style(Style::Good, "PASS");
             out.answer(format_args!("{pass}   nothing broke\n"));
         }
-        let aimed = files::in_library(self.registry, Path::new(AIMED));
-        if self.args.chaos.is_some() && aimed.is_some() {
-            out.note(format_args!(
-                "note: trouble that is drawn seldom hits a rare order of events; faults that wait for an event do, as in `{AIMED}`"
-            ));
-        }
         exit
     }
 
@@ -131,22 +123,24 @@ impl Checked<'_> {
             ..
         } = self.planned;
         let overriding = &self.args.overriding;
-        let Some(Families(families)) = &self.args.chaos else {
+        if self.chaos.is_none() {
             let words = plan::words_of(file, variant.as_deref(), run, overriding);
             return format!("again  {program} run {}\n", plan::command(&words));
-        };
+        }
         let mut words = plan::words_of(file, variant.as_deref(), scenario.seed, overriding);
         if overriding.seed.is_none()
             && let Some(seed) = words.iter().position(|word| word == "--seed")
         {
             words.drain(seed..seed + 2);
         }
-        let families: Vec<&str> = families.iter().map(|family| family.name()).collect();
-        let families = match families.len() == FaultFamily::ALL.len() {
-            true => "all".to_owned(),
-            false => families.join(","),
-        };
-        words.extend(["--chaos".to_owned(), families]);
+        if let Some(Families(families)) = &self.args.chaos {
+            let families: Vec<&str> = families.iter().map(|family| family.name()).collect();
+            let families = match families.len() == FaultFamily::ALL.len() {
+                true => "all".to_owned(),
+                false => families.join(","),
+            };
+            words.extend(["--chaos".to_owned(), families]);
+        }
         if let Some(faulty) = self.args.faulty {
             words.extend(["--faulty".to_owned(), faulty.to_string()]);
         }

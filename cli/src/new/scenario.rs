@@ -7,7 +7,7 @@ use std::io::{ErrorKind, Write};
 use std::path::Path;
 
 use scenarios::format::{
-    Entry, FieldDoc, Messages, Need, Overrides, Sources, Trace, read, similar,
+    Beginning, Entry, FieldDoc, Messages, Need, Overrides, Sources, Trace, read, similar,
 };
 use scenarios::library::LibraryFile;
 use scenarios::registry::Registry;
@@ -233,7 +233,13 @@ impl Template<'_> {
     /// What the protocol promises, in sentences, and how many messages that may take if that is known.
     fn expectations(&self) -> Vec<String> {
         let properties = self.entry.properties().into_iter();
-        let within = self.entry.beginning().within;
+        // These links are built, and after trouble they wait longer before they send again.
+        let within = match (self.entry.needs(), self.entry.beginning()) {
+            (Need::Logged | Need::Fifo | Need::Authenticated, Beginning::PLAIN) => {
+                Beginning::PATIENT.within
+            }
+            (_, beginning) => beginning.within,
+        };
         let promised = properties.filter(|about| self.entry.promises(about.name));
         let sentence = |about: sim_core::kernel::property::About| match about.kind {
             Kind::Safety => format!("always {}", about.name),

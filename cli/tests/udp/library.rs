@@ -45,7 +45,8 @@ fn look(path: &Path) -> Option<Shipped> {
         .expect
         .iter()
         .any(|expectation| expectation.text.contains("deadline_respected"));
-    if scenario.nodes > NODES_MAX || is_exact {
+    // Scenarios for a search are made of races.
+    if scenario.nodes > NODES_MAX || is_exact || scenario.chaos().is_some() {
         return None;
     }
     let invariants = scenario.protocol.invariants();

@@ -1,5 +1,7 @@
 //! What is true of the states of all members at all times (paper, fig. 3), and of each from one event to the next.
 
+use core::fmt::Display;
+
 use alloc::format;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -176,14 +178,17 @@ fn match_never_falls<C, Q>(before: &Raft<C, Q>, after: &Raft<C, Q>) -> Judged {
     }
     for (node, peer) in &old.peers {
         if let Some(now) = new.peers.get(node) {
-            let what = format!("the match index of {node}");
-            never_falls(&what, peer.matched, now.matched)?;
+            never_falls(
+                format_args!("the match index of {node}"),
+                peer.matched,
+                now.matched,
+            )?;
         }
     }
     Ok(())
 }
 
-fn never_falls(what: &str, before: u64, after: u64) -> Judged {
+fn never_falls(what: impl Display, before: u64, after: u64) -> Judged {
     match after < before {
         true => Err(format!("{what} fell from {before} to {after}")),
         false => Ok(()),

@@ -1,5 +1,6 @@
 //! The declaration of `faults`: each kind with its own fields, and then when it strikes and when it is over.
 
+use super::chaos::{chaos, stands_last};
 use super::declare_byzantine::{BEHAVIOURS_MAX, byzantine};
 use super::declare_churn::churn;
 use super::declare_delay::law;
@@ -156,6 +157,8 @@ words! {
         node: who(f, "which nodes can talk to nobody"),
         flap: flap(f),
     }),
+    /// `stormglass check` draws other faults for each run
+    "Chaos(except: [Clocks])" => kind(FromTheStart, Never, chaos),
 }
 
 words! {
@@ -201,6 +204,7 @@ pub(super) fn faults(f: &mut Fields<'_>, protocol: Option<&dyn Configured>) -> V
         (fault.index, fault.text) = (index, text);
     }
     too_many_behaviours(f, &faults);
+    stands_last(f, &faults);
     faults
 }
 

@@ -317,7 +317,7 @@ words! {
     },
     /// nodes notice that a timer has run out only when this says so
     "Written(timers: [\"0 election at 150ms\"])" => |f| Timing::Written {
-        timers: f.field("timers", list(expiry()), "the only timers that run out, and when; none does before its time"),
+        timers: f.field("timers", list(expiry()), "the only timers that run out, by their first words or whole names, and when; none does before its time"),
     },
 }
 

@@ -202,6 +202,12 @@ impl Beginning {
         parameters: "",
         within: "1s",
     };
+
+    /// The defaults, and ten seconds: for a protocol that waits for timeouts.
+    pub const PATIENT: Beginning = Beginning {
+        parameters: "",
+        within: "10s",
+    };
 }
 
 /// One protocol of the registry.

@@ -65,6 +65,6 @@ mod tests {
                 assert!(example.contains(option), "{example}");
             }
         }
-        assert_eq!(examples().count(), 86);
+        assert_eq!(examples().count(), 97);
     }
 }

@@ -1,5 +1,6 @@
 //! What goes wrong, as a scenario says it.
 
+use super::chaos::ChaosSettings;
 use super::nodes::NodeSet;
 use super::triggers::Trigger;
 use crate::reader::place::Place;
@@ -191,6 +192,8 @@ pub enum FaultKind {
         /// Comes and goes while it lasts.
         flap: Option<Flap>,
     },
+    /// A search draws other faults in its place. In a single run it does nothing.
+    Chaos(ChaosSettings),
 }
 
 /// In which order a node takes what waited while it was paused.
@@ -385,7 +388,17 @@ impl FaultKind {
             | FaultKind::OneWay { .. }
             | FaultKind::Bridge { .. }
             | FaultKind::MajorityRing { .. }
-            | FaultKind::Isolate { .. } => None,
+            | FaultKind::Isolate { .. }
+            | FaultKind::Chaos(_) => None,
+        }
+    }
+
+    /// What a search draws in its place, if it is `Chaos(..)`.
+    #[must_use]
+    pub const fn chaos(&self) -> Option<&ChaosSettings> {
+        match self {
+            FaultKind::Chaos(settings) => Some(settings),
+            _ => None,
         }
     }
 

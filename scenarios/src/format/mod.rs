@@ -11,6 +11,7 @@
 
 mod axis;
 mod batching;
+mod chaos;
 mod columns;
 mod declare;
 mod declare_byzantine;
@@ -58,6 +59,7 @@ pub use crate::reader::units::{Offset, bytes_text, read_bytes, rounded_bytes};
 pub use crate::reader::vocabulary::{FieldDoc, Vocabulary, Word};
 pub use crate::reader::words::similar;
 pub use batching::batching;
+pub use chaos::{ChaosSettings, FaultFamily};
 pub use declare::NODES_MAX;
 pub use declare_delay::law;
 pub use declare_faults::kinds_of_faults;
@@ -73,6 +75,7 @@ pub use faults::{
 pub use links::{Guarantee, Layer, Links, Retries};
 pub use network::{Between, ChannelChanges, ChannelModel, Network, Regions, Routing, Timing};
 pub use nodes::{NodeSet, node, nodes};
+pub(crate) use read::read_tree;
 pub use read::{Overrides, Reading, Variant, describe, is_meant, read, validate};
 pub use recorded::Recording;
 pub use scenario::{Interval, Job, Places, Scenario, Schedule, Stop, StopWhen, Trace};

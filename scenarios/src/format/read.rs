@@ -12,6 +12,7 @@ use crate::reader::fields::Fields;
 use crate::reader::place::{Place, SourceId, Sources};
 use crate::reader::problem::{Code, Problem, Severity};
 use crate::reader::raw::{Entry as Field, Opened, Origin, Raw};
+use crate::reader::resolved::Ron;
 use crate::reader::sets::{Node, Segment, Set};
 use crate::reader::syntax;
 use crate::reader::tokens::{Token, Tokens, trimmed};
@@ -48,6 +49,38 @@ pub fn read(
         .variant
         .map(|source| (sources.text(source), sources.whole(source)));
     read_variant(sources, file, overrides, registry, chosen)
+}
+
+/// Reads a scenario that was changed as a tree, as if it were the file `path`; none if it makes no sense. A tree is always written as
+/// legal RON, so its syntax is not checked.
+pub(crate) fn read_tree(
+    sources: &Sources,
+    path: &str,
+    tree: &Ron,
+    registry: &[&dyn Entry],
+) -> Option<Scenario> {
+    let mut sources = sources.clone();
+    let file = sources.add(path, tree.without_defaults().line());
+    let raw = Raw {
+        text: sources.text(file),
+        place: sources.whole(file),
+        origin: Origin::Written,
+    };
+    // It has to fit into a file. Line breaks make no text eight times as long, so short ones need not be laid out.
+    if raw.text.len() > syntax::BYTES_MAX / 8
+        && tree.without_defaults().file().len() > syntax::BYTES_MAX
+    {
+        return None;
+    }
+    let cx = Context::new(&sources, file, false);
+    let scenario = read_scenario(&cx, raw, &[], &Overrides::default(), registry, None);
+    scenario.filter(|_| is_sound(&cx.problems.borrow()))
+}
+
+fn is_sound(problems: &[Problem]) -> bool {
+    problems
+        .iter()
+        .all(|problem| problem.severity == Severity::Warning)
 }
 
 /// Everything that is wrong with `file` under `overrides`, and with each of its variants.
@@ -155,11 +188,8 @@ fn read_variant(
         .map(|problem| with_path(sources, overrides, problem))
         .collect();
     problems.sort_by_key(|problem| problem.place);
-    let sound = problems
-        .iter()
-        .all(|problem| problem.severity == Severity::Warning);
     Reading {
-        scenario: scenario.filter(|_| sound),
+        scenario: scenario.filter(|_| is_sound(&problems)),
         variants,
         problems,
     }

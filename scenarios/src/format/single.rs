@@ -52,7 +52,7 @@ impl FromStr for SingleMessage {
 pub struct Expiry {
     /// Whose timer.
     pub node: u32,
-    /// The word with which a trace begins its name; may be empty.
+    /// The word with which a trace begins its name, or its whole name; may be empty.
     pub kind: String,
     /// When, since the start.
     pub at: Span,

@@ -1,6 +1,7 @@
 //! Where something is written: in the file, or in an argument of the command line.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 /// One text of [`Sources`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,9 +26,9 @@ impl Place {
     }
 }
 
-/// Every text that takes part: the file, and each argument that overrides something in it.
+/// Every text that takes part: the file, and each argument that overrides something in it. Clones share the texts.
 #[derive(Clone, Debug, Default)]
-pub struct Sources(Vec<Source>);
+pub struct Sources(Vec<Arc<Source>>);
 
 #[derive(Clone, Debug)]
 struct Source {
@@ -45,10 +46,10 @@ impl Sources {
     /// Adds a text under the name that messages show: a file's path, or the option (`--set`).
     pub fn add(&mut self, name: impl Into<String>, text: impl Into<String>) -> SourceId {
         let id = SourceId(u32::try_from(self.0.len()).unwrap_or(u32::MAX));
-        self.0.push(Source {
+        self.0.push(Arc::new(Source {
             name: name.into(),
             text: text.into(),
-        });
+        }));
         id
     }
 

@@ -1,11 +1,11 @@
-//! One level of a RON value at a time: ron parses, each child stays text with its place.
+//! One level of a RON value at a time: each child stays text with its place.
+//!
+//! The text is legal: ron has checked it, or we have written it. To let ron parse each level again would take most of the time of a search.
+
+use std::ops::Range;
 
 use super::place::Place;
-use super::tokens;
-use ron::Deserializer;
-use ron::value::RawValue;
-use serde::de::{DeserializeSeed, Deserializer as _, MapAccess, SeqAccess, Visitor};
-use std::fmt;
+use super::tokens::{Token, Tokens};
 
 /// The text of one value, without blanks and comments around it.
 #[derive(Clone, Copy, Debug)]
@@ -141,7 +141,7 @@ impl<'s> Raw<'s> {
 
     /// The leading name of the value, or its opening bracket: where to say that something is missing in it.
     pub(crate) fn opening(self) -> Place {
-        match tokens::Tokens::of(self.text).next() {
+        match Tokens::of(self.text).next() {
             Some((_, range)) => self.inside(range.start, range.end),
             None => self.place,
         }
@@ -152,20 +152,27 @@ impl<'s> Raw<'s> {
         if self.origin == Origin::Bare {
             return Opened::Text(self.text.to_owned());
         }
-        let mut starts = tokens::Tokens::of(self.text);
+        let unquoted = self
+            .text
+            .strip_prefix('"')
+            .and_then(|text| text.strip_suffix('"'));
+        if let Some(text) = unquoted.filter(|text| !text.contains(['\\', '"'])) {
+            return Opened::Text(text.to_owned());
+        }
+        let mut starts = Tokens::of(self.text);
         match (starts.next(), self.text.as_bytes().first()) {
-            (Some((tokens::Token::Quoted, _)), _) => match ron::from_str::<String>(self.text) {
+            (Some((Token::Quoted, _)), _) => match ron::from_str::<String>(self.text) {
                 Ok(text) if !self.text.starts_with(['\'', 'b']) => Opened::Text(text),
                 _ => Opened::Other,
             },
-            (Some((tokens::Token::Word, _)), Some(b'0'..=b'9' | b'+' | b'-' | b'.')) => {
+            (Some((Token::Word, _)), Some(b'0'..=b'9' | b'+' | b'-' | b'.')) => {
                 if self.text.contains("..") {
                     Opened::Range
                 } else {
                     Opened::Number
                 }
             }
-            (Some((tokens::Token::Word, word)), _) => {
+            (Some((Token::Word, word)), _) => {
                 let name = &self.text[word.clone()];
                 match name {
                     "true" => Opened::Bool(true),
@@ -177,62 +184,54 @@ impl<'s> Raw<'s> {
                     _ => self.children(name),
                 }
             }
-            (Some((tokens::Token::Open(_), _)), _) => self.children(""),
+            (Some((Token::Open(_), _)), _) => self.children(""),
             _ => Opened::Other,
         }
     }
 
+    /// Splits what stands between the brackets at its commas, and each part at its colon.
     fn children(self, name: &'s str) -> Opened<'s> {
-        let shape = match self.text.as_bytes().first() {
-            Some(b'[') => Shape::List,
-            Some(b'{') => Shape::Map,
-            _ => Shape::Struct,
-        };
-        let opened = Deserializer::from_str(self.text)
-            .ok()
-            .and_then(|mut ron| ron.deserialize_any(Children { shape }).ok());
-        match opened {
-            Some(Parts::Items(items)) => {
-                let items = items.into_iter().map(|text| self.trimmed(text)).collect();
-                if shape == Shape::List {
-                    Opened::List(items)
-                } else {
-                    Opened::Tuple(name, items)
-                }
+        let is_map = self.text.starts_with('{');
+        let (mut items, mut entries) = (Vec::new(), Vec::new());
+        let (mut depth, mut key, mut value) = (0_usize, None, None::<Range<usize>>);
+        let part = |range: Range<usize>| self.part(&self.text[range]);
+        for (token, range) in Tokens::of(self.text) {
+            match (depth, token) {
+                (0, _) => {}
+                (1, Token::Word) if &self.text[range.clone()] == ":" => key = value.take(),
+                (1, Token::Comma | Token::Close(_)) => match (key.take(), value.take()) {
+                    (Some(key), Some(value)) => entries.push(part(key).entry(is_map, part(value))),
+                    (_, value) => items.extend(value.map(part)),
+                },
+                _ => value = Some(value.map_or(range.start, |value| value.start)..range.end),
             }
-            Some(Parts::Entries(entries)) => {
-                let entries = entries
-                    .into_iter()
-                    .map(|(key, value)| self.entry(shape, key, value))
-                    .collect();
-                if shape == Shape::Map {
-                    Opened::Map(entries)
-                } else {
-                    Opened::Struct(name, entries)
-                }
+            match token {
+                Token::Open(_) => depth += 1,
+                Token::Close(_) => depth = depth.saturating_sub(1),
+                _ => {}
             }
-            None => Opened::Other,
+        }
+        match self.text.as_bytes().last() {
+            Some(b']') => Opened::List(items),
+            Some(b'}') => Opened::Map(entries),
+            Some(b')') if entries.is_empty() => Opened::Tuple(name, items),
+            Some(b')') => Opened::Struct(name, entries),
+            _ => Opened::Other,
         }
     }
 
-    fn trimmed(self, text: &'s str) -> Raw<'s> {
-        self.part(&text[tokens::trimmed(text)])
-    }
-
-    fn entry(self, shape: Shape, key: &'s str, value: &'s str) -> Entry<'s> {
-        let key = self.trimmed(key);
-        let (name, sound) = match shape {
-            Shape::Map => match key.open() {
-                Opened::Text(text) => (text, true),
-                _ => (key.text.to_owned(), false),
-            },
-            _ => (key.text.to_owned(), true),
+    /// The entry of which this is the key.
+    fn entry(self, is_of_map: bool, value: Raw<'s>) -> Entry<'s> {
+        let (key, sound) = match is_of_map.then(|| self.open()) {
+            Some(Opened::Text(text)) => (text, true),
+            Some(_) => (self.text.to_owned(), false),
+            None => (self.text.trim_start_matches("r#").to_owned(), true),
         };
         Entry {
-            key: name,
-            key_place: key.place,
+            key,
+            key_place: self.place,
             sound,
-            value: self.trimmed(value),
+            value,
         }
     }
 }
@@ -242,77 +241,4 @@ fn is_float_word(name: &str) -> bool {
         name,
         "inf" | "inff32" | "inff64" | "NaN" | "NaNf32" | "NaNf64"
     )
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Shape {
-    Struct,
-    List,
-    Map,
-}
-
-enum Parts<'s> {
-    Items(Vec<&'s str>),
-    Entries(Vec<(&'s str, &'s str)>),
-}
-
-/// Collects the children of one value as texts.
-struct Children {
-    shape: Shape,
-}
-
-impl<'s> Visitor<'s> for Children {
-    type Value = Parts<'s>;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a list, a map, a tuple or named fields")
-    }
-
-    fn visit_unit<E>(self) -> Result<Parts<'s>, E> {
-        Ok(Parts::Items(Vec::new()))
-    }
-
-    fn visit_seq<A: SeqAccess<'s>>(self, mut list: A) -> Result<Parts<'s>, A::Error> {
-        let mut items = Vec::new();
-        while let Some(raw) = list.next_element::<&'s RawValue>()? {
-            items.push(raw.get_ron());
-        }
-        Ok(Parts::Items(items))
-    }
-
-    fn visit_map<A: MapAccess<'s>>(self, mut map: A) -> Result<Parts<'s>, A::Error> {
-        let mut entries = Vec::new();
-        while let Some(key) = map.next_key_seed(Key { shape: self.shape })? {
-            entries.push((key, map.next_value::<&'s RawValue>()?.get_ron()));
-        }
-        Ok(Parts::Entries(entries))
-    }
-}
-
-/// A key as text: a name in a struct, any value in a map.
-struct Key {
-    shape: Shape,
-}
-
-impl<'s> DeserializeSeed<'s> for Key {
-    type Value = &'s str;
-
-    fn deserialize<D: serde::Deserializer<'s>>(self, key: D) -> Result<&'s str, D::Error> {
-        match self.shape {
-            Shape::Map => Ok(<&'s RawValue as serde::Deserialize>::deserialize(key)?.get_ron()),
-            _ => key.deserialize_identifier(self),
-        }
-    }
-}
-
-impl<'s> Visitor<'s> for Key {
-    type Value = &'s str;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the name of a field")
-    }
-
-    fn visit_borrowed_str<E>(self, name: &'s str) -> Result<&'s str, E> {
-        Ok(name)
-    }
 }

@@ -216,22 +216,49 @@ impl Ron {
     }
 
     fn write_flat(&self, out: &mut String) {
-        match (self, self.parts()) {
-            (Ron::Leaf(text) | Ron::Tuple(text, _), None) => out.push_str(text),
-            (Ron::File(file), None) => out.push_str(&Ron::text(&file.written).line()),
-            (Ron::Default(value), None) => value.write_flat(out),
-            (_, Some((open, close, parts))) => {
-                out.push_str(&open);
-                for (i, (key, value)) in parts.into_iter().enumerate() {
-                    if i > 0 {
-                        out.push_str(", ");
-                    }
-                    out.push_str(&key);
-                    value.write_flat(out);
+        let mut inside = |name: &str,
+                          [open, close]: [char; 2],
+                          parts: &mut dyn Iterator<Item = (&str, &Ron)>| {
+            out.push_str(name);
+            out.push(open);
+            for (place, (key, value)) in parts.enumerate() {
+                if place > 0 {
+                    out.push_str(", ");
                 }
-                out.push_str(close);
+                if !key.is_empty() {
+                    out.extend([key, ": "]);
+                }
+                value.write_flat(out);
             }
-            _ => {}
+            out.push(close);
+        };
+        let item = |value| ("", value);
+        match self {
+            Ron::Leaf(text) => out.push_str(text),
+            Ron::Tuple(name, items) if items.is_empty() && !name.is_empty() => out.push_str(name),
+            Ron::File(file) => Ron::text(&file.written).write_flat(out),
+            Ron::Default(value) => value.write_flat(out),
+            Ron::Struct(name, fields) => {
+                inside(
+                    name,
+                    ['(', ')'],
+                    &mut fields.iter().map(|(key, value)| (*key, value)),
+                );
+            }
+            Ron::Tuple(name, items) => inside(name, ['(', ')'], &mut items.iter().map(item)),
+            Ron::List(items) => inside("", ['[', ']'], &mut items.iter().map(item)),
+            Ron::Map(entries) => {
+                let keys: Vec<String> = entries
+                    .iter()
+                    .map(|(key, _)| Ron::text(key).line())
+                    .collect();
+                let values = entries.iter().map(|(_, value)| value);
+                inside(
+                    "",
+                    ['{', '}'],
+                    &mut keys.iter().map(String::as_str).zip(values),
+                );
+            }
         }
     }
 

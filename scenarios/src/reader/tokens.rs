@@ -1,7 +1,7 @@
 //! The lexical skeleton of a RON text: brackets, commas, and where comments and texts end.
 //!
-//! ron decides what is legal. This only finds out what ron does not tell: how deeply a text is nested (before it
-//! is parsed), which bracket belongs to which, and where the value before a mistake ends.
+//! ron decides what is legal. This finds out how deeply a text is nested (before it is parsed), which bracket belongs to which, and
+//! where each value ends: in a legal text, and before a mistake.
 
 use std::ops::Range;
 

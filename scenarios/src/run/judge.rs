@@ -89,6 +89,14 @@ pub struct Reason {
 }
 
 impl Finding {
+    /// The event after which the promise could no longer be kept; none if only time ran out. A checker of safety may notice that
+    /// later, or only in the end, as that of linearizability does.
+    #[must_use]
+    pub fn broken_by(&self) -> Option<Moment> {
+        let of_safety = self.violation.as_ref().filter(|_| self.kind == "always");
+        self.broken.or(of_safety.map(|violation| violation.since))
+    }
+
     /// True if a promise was broken, meant or not.
     #[must_use]
     pub fn is_violation(&self) -> bool {

@@ -5,55 +5,9 @@ use std::collections::BTreeSet;
 use sim_core::kernel::time::Span;
 
 use super::calm::Calm;
-use crate::format::{Guarantee, Layer, Links, Resilience, Scenario};
+use crate::format::{FaultFamily, Guarantee, Layer, Links, Resilience, Scenario};
 use crate::reader::resolved::Ron;
 use crate::run::{Options, Run, run_into};
-
-/// A family of trouble. In each run some are wholly on and the others wholly off: that finds more than a little of everything.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum FaultFamily {
-    /// Processes stop, at a time or in the middle of what they do.
-    Crashes,
-    /// They stop and come back, if the protocol writes to its disk.
-    Restarts,
-    /// Some cannot reach others for a while.
-    Partitions,
-    /// Processes stand still for a while, or are slow.
-    Pauses,
-    /// Messages take differently long, so that they overtake each other.
-    Delays,
-    /// A few single messages come late, and everything else is as usual: another order of deliveries. Most mistakes show if a few
-    /// right things change their order (Burckhardt et al. 2010).
-    Latecomers,
-    /// Links come and go, so that messages are lost, and some arrive twice.
-    Losses,
-    /// Clocks are wrong, run at a wrong rate, and jump.
-    Clocks,
-    /// Some processes are in the hands of an adversary, where links are authenticated and the protocol bears it.
-    Traitors,
-}
-
-impl FaultFamily {
-    /// All, by their names on the command line.
-    pub const ALL: [(&'static str, FaultFamily); 9] = [
-        ("crashes", FaultFamily::Crashes),
-        ("restarts", FaultFamily::Restarts),
-        ("partitions", FaultFamily::Partitions),
-        ("pauses", FaultFamily::Pauses),
-        ("delays", FaultFamily::Delays),
-        ("latecomers", FaultFamily::Latecomers),
-        ("losses", FaultFamily::Losses),
-        ("clocks", FaultFamily::Clocks),
-        ("traitors", FaultFamily::Traitors),
-    ];
-
-    /// Its name on the command line.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        let found = FaultFamily::ALL.iter().find(|(_, family)| *family == self);
-        found.map_or("", |(name, _)| name)
-    }
-}
 
 /// What trouble can be drawn for a scenario.
 #[derive(Clone, Debug)]
@@ -79,6 +33,8 @@ pub struct Chaos {
     events: u64,
     /// Once all is calm no message takes longer.
     pub(super) bound: Span,
+    /// The scenario has `network.between`.
+    pub(super) links_differ: bool,
     /// The protocol writes to its disk.
     pub(super) writes: bool,
     /// A message can arrive twice: the network is not taken to be perfect.
@@ -134,6 +90,9 @@ impl Chaos {
             {
                 Some("there is one node only")
             }
+            FaultFamily::Disks if counters.writes == 0 => {
+                Some("the protocol writes nothing to its disk")
+            }
             _ if is_beyond => None,
             FaultFamily::Restarts if counters.writes == 0 => {
                 Some("the protocol writes nothing to its disk")
@@ -180,6 +139,7 @@ impl Chaos {
                 .then(|| scenario.stop.at.saturating_add(longer)),
             events: (calm.metrics.events.saturating_mul(30) + 10_000).min(scenario.stop.events),
             bound: longest.clamp(Span::from_micros(1), horizon),
+            links_differ: !scenario.network.between.is_empty(),
             writes: counters.writes > 0,
             may_double: !scenario.links.is_assumed(),
             kinds: scenario.protocol.kinds().unwrap_or_default(),
@@ -209,9 +169,12 @@ impl Chaos {
         self.is_beyond || self.is_too_much || run.too_many_faulty.is_none()
     }
 
-    /// Puts trouble into a scenario. It is a function of the number of the run.
+    /// Puts trouble into a scenario, in place of its `Chaos(..)`. It is a function of the number of the run.
     pub(super) fn put_into(&self, tree: &mut Ron, run: u64) {
         self.limit(tree);
+        if let Some(Ron::List(faults)) = tree.field("faults") {
+            faults.retain(|fault| !matches!(fault, Ron::Struct(name, _) if name == "Chaos"));
+        }
         self.draw(run).put_into(tree);
     }
 

@@ -2,10 +2,14 @@
 
 use sim_core::kernel::time::Span;
 
-use super::chaos::{Chaos, FaultFamily};
+use super::chaos::Chaos;
 use super::dice::Dice;
 use super::perturbation::Perturbation;
+use crate::format::FaultFamily;
 use crate::reader::resolved::Ron;
+
+/// So many processes get priorities of their own.
+const PRIORITIES: u32 = 5;
 
 impl Chaos {
     /// The trouble of a run.
@@ -152,6 +156,11 @@ impl Chaos {
                 trouble.timing = Some(self.calm_in_the_end());
             }
             FaultFamily::Latecomers => {
+                if dice.below(2) == 0 && trouble.network.is_empty() {
+                    trouble
+                        .network
+                        .extend(self.priorities(dice).map(|links| ("between", links)));
+                }
                 for _ in 0..=times {
                     self.latecomer(dice, trouble);
                 }
@@ -196,6 +205,7 @@ impl Chaos {
                     });
                 }
             }
+            FaultFamily::Disks => faults.extend(self.bad_disk(victims, dice)),
             FaultFamily::Traitors => {
                 if dice.below(3) == 0
                     && let Some(lie) = self.common_lie(victims, dice)
@@ -214,6 +224,43 @@ impl Chaos {
                     };
                     faults.push(format!("Byzantine(node: {node}, behaviour: [{behaviour}])"));
                 }
+            }
+        }
+    }
+
+    /// Disks are slow for a while, or that of a victim fails. Beyond what the protocol bears it may also lose writes in a crash.
+    fn bad_disk(&self, victims: &[u32], dice: &mut Dice) -> Vec<String> {
+        let which = dice.below(if self.is_beyond { 5 } else { 3 });
+        let victim = victims.get(dice.place(victims));
+        // A write that fails stops its process for good.
+        let may_stop = self.families.contains(&FaultFamily::Crashes);
+        match (which, victim) {
+            (2, Some(node)) if may_stop => vec![format!(
+                "FailingDisk(node: {node}, p: 0.{})",
+                1 + dice.below(5)
+            )],
+            (3 | 4, Some(node)) => {
+                let flaw = match which {
+                    3 => format!("TornWrite(node: {node})"),
+                    _ => format!("LostWrites(node: {node}, count: {})", 1 + dice.below(3)),
+                };
+                let (moment, long) = (self.moment(dice), self.long(dice));
+                vec![
+                    flaw,
+                    format!("Crash(node: {node}, {moment}, for: \"{long}\")"),
+                ]
+            }
+            _ => {
+                let node = match which {
+                    0 => "All".to_owned(),
+                    _ => dice.below(self.nodes.into()).to_string(),
+                };
+                // The last slow write ends after the fault does: it must not use up the time that a promise has.
+                let (most, end) = (self.long(dice).min(self.share(10)), self.horizon);
+                let latency = format!("Uniform(\"0s\", \"{most}\")");
+                vec![format!(
+                    "SlowDisk(node: {node}, latency: {latency}, until: \"{end}\")"
+                )]
             }
         }
     }
@@ -255,6 +302,25 @@ impl Chaos {
         Some(format!(
             "Byzantine(node: {victims:?}, behaviour: [Equivocate(values: {values}, to: {deceived:?})])"
         ))
+    }
+
+    /// Random priorities for the processes, as in probabilistic concurrency testing (Burckhardt et al. 2010): the messages of each take a
+    /// quarter of the time of those of the next lower one. Latecomers are the points at which a priority changes. None if the scenario says
+    /// itself how its links differ.
+    fn priorities(&self, dice: &mut Dice) -> Option<Ron> {
+        if self.links_differ {
+            return None;
+        }
+        let mut nodes: Vec<u32> = (0..self.nodes).collect();
+        let mut nanos = self.bound.min(self.share(10)).as_nanos();
+        let links = (0..self.nodes.min(PRIORITIES)).map(|_| {
+            let (from, latency) = (nodes.swap_remove(dice.place(&nodes)), rounded(nanos.max(1)));
+            nanos /= 4;
+            Ron::Leaf(format!(
+                "(from: {from}, to: All, latency: Fixed(\"{latency}\"))"
+            ))
+        });
+        Some(Ron::List(links.collect()))
     }
 
     /// A message is late, or all copies of it but one: then somebody knows what nobody else does.

@@ -4,6 +4,9 @@ use std::collections::BTreeSet;
 
 use crate::run::{Finding, Run, Verdict};
 
+/// Words that tell only how long a list is.
+const OF_LISTS: [&str; 4] = ["and", "or", "other", "more"];
+
 /// A broken promise, and how it was broken.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Failure {
@@ -30,7 +33,7 @@ impl Failure {
         }
         let broken = |finding: &&Finding| finding.is_violation() && !finding.meant_to_break;
         let told = |finding: &Finding| match &finding.violation {
-            Some(violation) if finding.broken.is_some() => {
+            Some(violation) if finding.broken_by().is_some() => {
                 Failure::new(&finding.subject, &violation.what)
             }
             // What did not happen in time did not happen in one way only.
@@ -41,7 +44,7 @@ impl Failure {
             None => Failure::named(&finding.sentence, true),
         };
         let mut broken: Vec<&Finding> = run.findings.iter().filter(broken).collect();
-        broken.sort_by_key(|finding| finding.broken.map_or(u64::MAX, |broken| broken.event));
+        broken.sort_by_key(|finding| finding.broken_by().map_or(u64::MAX, |broken| broken.event));
         broken.into_iter().map(told).collect()
     }
 
@@ -55,17 +58,19 @@ impl Failure {
     }
 
     fn new(promise: &str, told: &str) -> Failure {
-        // What a protocol or a person calls something is in quotes.
+        // What a protocol or a person calls something is in quotes, or begins with a capital.
         let plain: Vec<&str> = told.split('"').step_by(2).collect();
         let plain = plain.join(" ");
         let words = plain
             .split(|c: char| !c.is_alphabetic())
-            .map(|word| word.trim_end_matches('s').to_lowercase());
+            .filter(|word| !word.starts_with(char::is_uppercase))
+            .map(|word| word.trim_end_matches('s'))
+            .filter(|word| !word.is_empty() && !OF_LISTS.contains(word));
         Failure {
             promise: promise.to_owned(),
             is_figure: false,
             is_owed: false,
-            words: words.filter(|word| !word.is_empty()).collect(),
+            words: words.map(str::to_owned).collect(),
         }
     }
 }
@@ -83,5 +88,9 @@ mod tests {
             told("1 of 3 correct nodes did not deliver \"a b\": node 2")
         );
         assert_ne!(one, told("node 3 delivered \"hello\" twice"));
+        assert_eq!(
+            told("was answered Absent, but it allows Is(1), Is(2) and others"),
+            told("was answered Is(1), but it allows Is(2)")
+        );
     }
 }

@@ -91,7 +91,7 @@ impl Hunt<'_> {
             ..Options::default()
         };
         let run = run(scenario, options);
-        let own = self.scenario.faults.len();
+        let own = self.scenario.faults.len() - usize::from(self.scenario.chaos().is_some());
         let mut tried = Tried::of(scenario.seed, own, &run);
         if let Some(chaos) = self.chaos {
             if !chaos.is_bearable(&run) {
@@ -138,7 +138,10 @@ impl Hunt<'_> {
 impl Tried {
     /// The first faults of the run are the scenario's own, so many.
     fn of(seed: u64, own: usize, run: &Run) -> Tried {
-        let broken = run.findings.iter().filter_map(|finding| finding.broken);
+        let broken = run
+            .findings
+            .iter()
+            .filter_map(|finding| finding.broken_by());
         let listed = run.faults.iter();
         let listed = listed.filter(|fault| fault.id.starts_with("faults["));
         let idle = listed.take(own).filter(|fault| fault.is_vacuous());

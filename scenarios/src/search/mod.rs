@@ -14,7 +14,9 @@ mod dice;
 mod draw;
 mod failure;
 mod hunt;
+mod other_run;
 mod perturbation;
+mod requests;
 mod runs;
 mod schedule;
 mod shrink;
@@ -23,10 +25,11 @@ mod storm;
 mod without_node;
 mod written;
 
-use crate::format::{Entry, Overrides, Scenario, Sources, read};
+use crate::format::{Entry, Scenario, Sources, read_tree};
 use crate::reader::resolved::Ron;
 
-pub use chaos::{Chaos, FaultFamily};
+pub use crate::format::FaultFamily;
+pub use chaos::Chaos;
 pub use failure::Failure;
 pub use hunt::{Hunt, Tried};
 pub use runs::Runs;
@@ -46,8 +49,6 @@ pub struct Surroundings<'s> {
 impl Surroundings<'_> {
     /// Reads a scenario; none if it makes no sense.
     fn read(&self, tree: &Ron) -> Option<Scenario> {
-        let mut sources = self.sources.clone();
-        let file = sources.add(self.path, tree.without_defaults().file());
-        read(&sources, file, &Overrides::default(), self.registry).scenario
+        read_tree(self.sources, self.path, tree, self.registry)
     }
 }

@@ -36,7 +36,7 @@ struct Step {
 enum Due {
     /// A copy arrived: its place among all that were sent, from 0.
     Message(usize),
-    /// A timer of this kind ran out.
+    /// A timer of this kind, or of this name, ran out.
     Timer(String),
     /// The workload asked for something, in vain if the process was down.
     Request,
@@ -71,6 +71,8 @@ impl Schedule {
     /// What happened until this event.
     pub(super) fn of(trace: &Trace, until: u64) -> Schedule {
         let (mut all, mut steps, mut copies) = (Vec::new(), 0, 0);
+        // A timer needs its whole name if its process has had others of its kind.
+        let mut armed: BTreeMap<(NodeId, &str), BTreeSet<&str>> = BTreeMap::new();
         let mut on_their_way = BTreeMap::new();
         // The step that a process is at: no other begins before all is sent that is sent at it.
         let mut step = None;
@@ -107,8 +109,18 @@ impl Schedule {
                     None => step = None,
                 },
                 What::Timer(text) => {
-                    let kind = SingleCopies::kind(trace.text(text)).to_owned();
-                    step = take(node, at, Due::Timer(kind), &mut all);
+                    let name = trace.text(text);
+                    let kind = SingleCopies::kind(name);
+                    let is_alone = armed.get(&(node, kind)).is_none_or(|names| names.len() < 2);
+                    let called = if is_alone { kind } else { name };
+                    step = take(node, at, Due::Timer(called.to_owned()), &mut all);
+                }
+                What::Arm(text, _) => {
+                    let name = trace.text(text);
+                    armed
+                        .entry((node, SingleCopies::kind(name)))
+                        .or_default()
+                        .insert(name);
                 }
                 What::Request(_) | What::Skip(_) => step = take(node, at, Due::Request, &mut all),
                 What::Crash(_) | What::Recover(_) | What::Join(_) => step = None,

@@ -18,6 +18,7 @@ use super::Surroundings;
 use super::failure::Failure;
 use super::simpler::simpler;
 use super::without_node::{nodes, without_node};
+use super::written::SLOWER;
 use crate::format::{Scenario, Trace as Level};
 use crate::pool::in_order;
 use crate::reader::resolved::Ron;
@@ -30,7 +31,7 @@ const MANY: usize = 100;
 const FEW: usize = 12;
 
 /// So many nodes are tried, one after the other.
-const NODES_MAX: usize = 9;
+pub(super) const NODES_MAX: usize = 9;
 
 /// Runs it. Nobody asks why something broke: only whether it did.
 fn run_silently(scenario: &Scenario, record: bool) -> Run {
@@ -47,7 +48,7 @@ fn run_silently(scenario: &Scenario, record: bool) -> Run {
 pub struct Shrunk {
     /// So many runs it took.
     pub runs: u64,
-    /// So many messages arrive in it.
+    /// So many messages arrive in it until the promise is broken.
     pub deliveries: u64,
     /// Nothing more can go. Else it was stopped, and fails all the same.
     pub is_small: bool,
@@ -110,7 +111,8 @@ pub fn smallest(
             ControlFlow::Continue(())
         },
     );
-    all.into_iter().min_by_key(|shrunk| shrunk.text().len())
+    all.into_iter()
+        .min_by_key(|shrunk| (shrunk.deliveries, shrunk.text().len()))
 }
 
 /// Who is told before each run, and may stop the work.
@@ -152,14 +154,17 @@ pub fn shrink(
     tree = shrinker.cut_off(&tree).unwrap_or(tree);
     tree = shrinker.timed(&tree).unwrap_or(tree);
     tree = shrinker.named(&tree).unwrap_or(tree);
-    if !shrinker.thin_schedule(&mut tree, MANY) {
+    tree = shrinker.over_assumed_links(&tree).unwrap_or(tree);
+    if !shrinker.thin_schedule(&mut tree, MANY, &[SLOWER]) {
+        while let Some(shorter) = shrinker.with_another_seed(&tree) {
+            tree = shorter;
+        }
         shrinker.thin(&mut tree);
         shrinker.thin_messages(&mut tree);
-        shrinker.thin_schedule(&mut tree, FEW);
     }
-    let mut without_seed = tree.clone();
-    without_seed.set("seed", Ron::Default(Box::new(Ron::Leaf("0".to_owned()))));
-    if let Some(any) = shrinker.fails(&without_seed) {
+    // What could not be written out in the long run may be in the short one.
+    shrinker.thin_schedule(&mut tree, FEW, &[SLOWER, 1]);
+    if let Some(any) = shrinker.without_seed(&tree) {
         tree = any;
         shrinker.thin(&mut tree);
     }
@@ -176,7 +181,7 @@ pub fn shrink(
     tree = surroundings.without_params(tree);
     Shrunk {
         runs: shrinker.runs,
-        deliveries: surroundings.received(&tree).unwrap_or_default(),
+        deliveries: shrinker.deliveries(&tree).unwrap_or_default(),
         is_small: !shrinker.is_stopped && shrinker.runs < runs_max,
         failure: failure.clone(),
         tree: tree.without_defaults(),
@@ -208,13 +213,6 @@ impl Surroundings<'_> {
             Some(_) => short,
             None => tree,
         }
-    }
-
-    /// So many messages arrive in a run of this; none if it makes no sense.
-    pub(super) fn received(&self, tree: &Ron) -> Option<u64> {
-        let scenario = self.read(tree)?;
-        let run = run_silently(&scenario, false);
-        Some(run.metrics.counters.received)
     }
 }
 
@@ -274,6 +272,28 @@ impl Shrinker<'_> {
         })
     }
 
+    /// So many messages arrive in a run of this until the promise is broken; none if it makes no sense.
+    pub(super) fn deliveries(&mut self, tree: &Ron) -> Option<u64> {
+        let mut scenario = self.surroundings.read(tree)?;
+        self.runs += u64::from(!self.is_over());
+        let mut run = run_silently(&scenario, false);
+        if let Some(broken) = self.broken_at(&run) {
+            self.runs += u64::from(!self.is_over());
+            scenario.stop.events = broken.event;
+            run = run_silently(&scenario, false);
+        }
+        Some(run.metrics.counters.received)
+    }
+
+    /// Does some work with so many runs at most.
+    pub(super) fn within<T>(&mut self, runs: u64, work: impl FnOnce(&mut Self) -> T) -> T {
+        let all = self.runs_max;
+        self.runs_max = all.min(self.runs + runs);
+        let done = work(self);
+        self.runs_max = all;
+        done
+    }
+
     /// Has everything been tried that may be?
     pub(super) const fn is_over(&self) -> bool {
         self.is_stopped || self.runs >= self.runs_max
@@ -282,7 +302,7 @@ impl Shrinker<'_> {
     /// If this fails in the same way, gives it as it was read.
     pub(super) fn fails(&mut self, tree: &Ron) -> Option<Ron> {
         let mut fold = Fold::default();
-        fold.bytes(tree.without_defaults().file().as_bytes());
+        fold.bytes(tree.without_defaults().line().as_bytes());
         let digest = fold.digest();
         if self.seen.insert(digest, false).is_some() {
             return None;
@@ -339,11 +359,11 @@ impl Shrinker<'_> {
         }
         let findings = run.findings.iter();
         let mut of_it = findings.filter(|finding| finding.subject == self.failure.promise);
-        of_it.find_map(|finding| finding.broken)
+        of_it.find_map(|finding| finding.broken_by())
     }
 
     /// The same run as far as it takes to break the promise; none if no event breaks it.
-    fn cut_off(&mut self, tree: &Ron) -> Option<Ron> {
+    pub(super) fn cut_off(&mut self, tree: &Ron) -> Option<Ron> {
         let scenario = self.surroundings.read(tree)?;
         let run = self.run(&scenario, false)?;
         let broken = self.broken_at(&run)?;
@@ -374,6 +394,22 @@ impl Shrinker<'_> {
         self.fails(&tree)
     }
 
+    /// The same without a seed. If the protocol draws how long its timers run, that takes timers that are written out.
+    fn without_seed(&mut self, tree: &Ron) -> Option<Ron> {
+        let unseeded = |mut tree: Ron| {
+            tree.set("seed", Ron::Default(Box::new(Ron::Leaf("0".to_owned()))));
+            tree
+        };
+        if self.surroundings.read(tree)?.seed == 0 {
+            return None;
+        }
+        self.fails(&unseeded(tree.clone())).or_else(|| {
+            self.goes_back();
+            let written = self.all_written(tree, 0, &[SLOWER])?;
+            self.fails(&unseeded(written))
+        })
+    }
+
     /// The same without a limit on events.
     fn without_limit(&mut self, tree: &Ron) -> Option<Ron> {
         let mut tree = tree.clone();
@@ -384,6 +420,12 @@ impl Shrinker<'_> {
 
     /// The same with faults that strike at a time that was drawn, each at the time that it was.
     fn timed(&mut self, tree: &Ron) -> Option<Ron> {
+        let timed = self.at_their_times(tree, "between")?;
+        self.fails(&timed)
+    }
+
+    /// The same with the time at which each fault first struck in the place of this trigger; none if no such fault struck.
+    pub(super) fn at_their_times(&mut self, tree: &Ron, trigger: &str) -> Option<Ron> {
         let mut scenario = self.surroundings.read(tree)?;
         scenario.trace = Level::Messages;
         let trace = self.run(&scenario, true)?.trace?;
@@ -402,12 +444,12 @@ impl Shrinker<'_> {
             let struck = first(&joins).or_else(|| first(&strikes));
             if let (Some(record), Ron::Struct(_, fields)) = (struck, fault.written()) {
                 let at = Span::from_nanos(record.at.as_nanos()).to_string();
-                for (name, value) in fields.iter_mut().filter(|(name, _)| *name == "between") {
+                for (name, value) in fields.iter_mut().filter(|(name, _)| *name == trigger) {
                     (*name, *value, changed) = ("at", Ron::text(&at), true);
                 }
             }
         }
-        changed.then(|| self.fails(&tree)).flatten()
+        changed.then_some(tree)
     }
 
     /// The same with faults that name whom they befell, if they may befall all. Then nobody else is to blame for what is left.

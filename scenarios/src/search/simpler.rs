@@ -6,6 +6,7 @@ use std::ops::Range;
 use sim_core::kernel::time::Span;
 
 use super::failure::Failure;
+use super::shrink::NODES_MAX;
 use super::without_node::WHO;
 use crate::format::{Delivery, Expiry, SingleMessage};
 use crate::reader::resolved::Ron;
@@ -139,6 +140,10 @@ impl Changes {
 
     fn inside(&mut self, place: usize, value: &Ron) {
         self.path.push(place);
+        // Any change of a job would draw another node for it. So it has to name its node first.
+        if matches!(value, Ron::Leaf(name) | Ron::Struct(name, _) if name.starts_with("Random")) {
+            self.instead((0..NODES_MAX).map(|node| Ron::Leaf(node.to_string())));
+        }
         self.values(value);
         self.path.pop();
     }
@@ -165,6 +170,12 @@ impl Changes {
             Ron::List(items) => self.lists(items),
             Ron::Tuple(name, items) if name == "All" && items.is_empty() => {
                 self.instead(leaves(name));
+            }
+            // A delay that is fixed needs no seed.
+            Ron::Tuple(name, ends) if name == "Uniform" => {
+                let fixed = |end: &Ron| Ron::Tuple("Fixed".to_owned(), vec![end.clone()]);
+                self.instead(ends.last().map(fixed));
+                self.each(ends);
             }
             Ron::Tuple(_, items) => self.each(items),
             Ron::File(_) | Ron::Map(_) | Ron::Default(_) => {}

@@ -1,8 +1,9 @@
 //! Storms: the same trouble again and again in one run, so that what takes several events in the right order has many chances.
 
-use super::chaos::{Chaos, FaultFamily};
+use super::chaos::Chaos;
 use super::dice::Dice;
 use super::perturbation::Perturbation;
+use crate::format::FaultFamily;
 use crate::reader::resolved::Ron;
 
 impl Chaos {

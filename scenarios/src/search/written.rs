@@ -10,13 +10,20 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::Span;
 use sim_core::trace::{Record, Trace, What};
 
+use super::requests::{asked_at_receiver, requests};
 use super::schedule::{Left, Schedule};
 use super::shrink::Shrinker;
-use crate::format::{Interval, Scenario, Schedule as Times, Trace as Level};
+use crate::format::{Scenario, Trace as Level};
 use crate::reader::resolved::Ron;
 
 /// More steps are not written out.
 const STEPS_MAX: usize = 20_000;
+
+/// A schedule is given up if after so many runs ..
+const FIRST_RUNS: u64 = 600;
+
+/// .. more steps than these are left.
+const STUCK: usize = 400;
 
 /// Of so few steps, each two are left out together.
 const PAIRS_MAX: usize = 24;
@@ -25,7 +32,7 @@ const PAIRS_MAX: usize = 24;
 const OTHERS_MAX: usize = 48;
 
 /// A run that is written out may be stretched by this factor, so that longer timers can run out in it too.
-const SLOWER: u64 = 4;
+pub(super) const SLOWER: u64 = 4;
 
 /// Faults that do more than delay something. They are kept when a run is written out event by event; mere delays are in the times of the
 /// events.
@@ -95,27 +102,45 @@ impl Shrinker<'_> {
     }
 
     /// Writes out messages and timers, and leaves out what can go. That stays if fewer messages are left; says whether it does. A run with
-    /// fewer steps is left as it is.
-    pub(super) fn thin_schedule(&mut self, tree: &mut Ron, least: usize) -> bool {
-        let Some(mut written) = self
-            .may_be_late
-            .then(|| self.all_written(tree, least))
-            .flatten()
-        else {
+    /// fewer than `least` steps is left as it is. Time is stretched by the first of the `stretches` with which the run still fails.
+    pub(super) fn thin_schedule(
+        &mut self,
+        tree: &mut Ron,
+        least: usize,
+        stretches: &[u64],
+    ) -> bool {
+        let Some(mut written) = self.all_written(tree, least, stretches) else {
             return false;
         };
+        // If little can go at first, all depends on all, and thousands of runs would not change that.
+        self.within(FIRST_RUNS, |shrinker| shrinker.thin_steps(&mut written));
+        if self.steps_of(&written).is_some_and(|it| it.len() > STUCK) {
+            self.goes_back();
+            return false;
+        }
         self.thin_steps(&mut written);
         loop {
             self.thin(&mut written);
-            if !self.thin_steps(&mut written) && !self.exchange(&mut written) {
+            if !self.thin_steps(&mut written)
+                && !self.exchange(&mut written)
+                && !self.ask_directly(&mut written)
+            {
                 break;
             }
         }
         self.replaces(tree, written)
     }
 
-    /// The same with everything written out: messages, timers, requests and crashes, each with its time.
-    fn all_written(&mut self, tree: &Ron, least: usize) -> Option<Ron> {
+    /// The same with everything written out: messages, timers, requests and crashes, each with its time. None unless timers may be late.
+    pub(super) fn all_written(
+        &mut self,
+        tree: &Ron,
+        least: usize,
+        stretches: &[u64],
+    ) -> Option<Ron> {
+        if !self.may_be_late {
+            return None;
+        }
         let mut scenario = self.surroundings.read(tree)?;
         let (schedule, trace, until) = self.schedule(&mut scenario)?;
         if schedule.len() < least {
@@ -123,14 +148,15 @@ impl Shrinker<'_> {
         }
         let records = trace.records.iter();
         let records: Vec<&Record> = records.take_while(|record| record.id <= until).collect();
-        for slower in [SLOWER, 1] {
+        for &slower in stretches {
             // A crash in the middle of a step is one before it or behind it.
             for crash in [Some(1), Some(0), None] {
                 let mut tree = scenario.tree.clone();
                 let written = schedule.without(&BTreeSet::new(), slower);
                 put(&mut tree, written);
-                if slower > 1 {
-                    let Some(asked) = requests(&mut tree, &scenario, &records, slower) else {
+                // The last try leaves faults and workload as they are.
+                if slower > 1 || crash.is_some() {
+                    let Some(asked) = requests(&scenario, &trace, until, slower) else {
                         continue;
                     };
                     tree.set("workload", asked);
@@ -174,10 +200,34 @@ impl Shrinker<'_> {
         self.replaces(tree, other)
     }
 
+    /// Asks the receiver of a message what its sender was asked: a request that is only passed on needs no message then. Says whether
+    /// that has saved one.
+    fn ask_directly(&mut self, tree: &mut Ron) -> bool {
+        let Some(schedule) = self.steps_of(tree).filter(|it| it.len() <= OTHERS_MAX) else {
+            return false;
+        };
+        let mut timed = tree.clone();
+        let left = schedule.without(&BTreeSet::new(), 1);
+        let (messages, jobs) = (left.messages.item_lines().len(), left.requests.len());
+        put(&mut timed, left);
+        let all = (0..messages).flat_map(|message| (0..jobs).map(move |job| (message, job)));
+        for other in all
+            .rev()
+            .filter_map(|(message, job)| asked_at_receiver(&timed, message, job))
+        {
+            if !self.is_over()
+                && let Some(other) = self.fails(&other)
+            {
+                *tree = other;
+                return true;
+            }
+        }
+        false
+    }
+
     /// Takes this for the tree if fewer messages arrive in it. Says whether it does.
     fn replaces(&mut self, tree: &mut Ron, other: Ron) -> bool {
-        let received = |tree| self.surroundings.received(tree);
-        let is_better = received(&other) < received(tree);
+        let is_better = self.deliveries(&other) < self.deliveries(tree);
         match is_better {
             true => *tree = other,
             false => self.goes_back(),
@@ -293,69 +343,6 @@ fn slow_down(value: &mut Ron, slower: u64) {
     }
 }
 
-/// All that was asked, one request a line; none if nobody knows which line asked for one.
-fn requests(tree: &mut Ron, scenario: &Scenario, records: &[&Record], slower: u64) -> Option<Ron> {
-    let Ron::List(jobs) = tree.field("workload")?.written() else {
-        return None;
-    };
-    let (mut all, mut counts) = (Vec::new(), BTreeMap::new());
-    for record in records {
-        if !matches!(record.what, What::Request(_) | What::Skip(_)) {
-            continue;
-        }
-        let at = Span::from_nanos(record.at.as_nanos());
-        let is_due = |schedule: &Times| match schedule {
-            Times::Once { at: once } => *once == at,
-            Times::Repeated {
-                every: Interval::Period(every),
-                ramp: None,
-                from,
-                ..
-            } => at >= *from && (at.as_nanos() - from.as_nanos()).is_multiple_of(every.as_nanos()),
-            Times::Repeated { .. } => true,
-        };
-        let mut jobs_then = (0..).zip(&scenario.workload).filter(|(_, job)| {
-            let asked = job.node.certain(scenario.nodes);
-            let has = |(first, last): &(u32, u32)| (*first..=*last).contains(&record.node.0);
-            is_due(&job.schedule) && asked.is_none_or(|all| all.iter().any(has))
-        });
-        let (place, _) = jobs_then.next()?;
-        if jobs_then.next().is_some() {
-            return None;
-        }
-        let count: &mut u64 = counts.entry((place, record.node)).or_default();
-        *count += 1;
-        let mut asked = jobs.get_mut(place)?.field("do")?.clone();
-        if scenario.workload[place].numbered && *count > 1 {
-            add_number(&mut asked, *count);
-        }
-        let fields = vec![
-            ("at", time(at, slower)),
-            ("node", Ron::Leaf(record.node.0.to_string())),
-            ("do", asked),
-        ];
-        all.push(Ron::Struct(String::new(), fields));
-    }
-    Some(Ron::List(all))
-}
-
-/// What is asked again is called another name: `hello 2`.
-fn add_number(asked: &mut Ron, number: u64) -> bool {
-    match asked {
-        Ron::Leaf(text) if text.starts_with('"') => {
-            *text = format!("{} {number}\"", text.trim_end_matches('"'));
-            true
-        }
-        Ron::Struct(_, fields) => fields
-            .iter_mut()
-            .any(|(_, value)| add_number(value, number)),
-        Ron::Tuple(_, items) | Ron::List(items) => {
-            items.iter_mut().any(|value| add_number(value, number))
-        }
-        _ => false,
-    }
-}
-
 /// All crashes as they were, and what else is more than the time that something takes.
 fn crashes(tree: &mut Ron, records: &[&Record], slower: u64, behind: u64) -> Ron {
     let Some(Ron::List(faults)) = tree.field("faults").map(Ron::written) else {
@@ -382,7 +369,8 @@ fn crashes(tree: &mut Ron, records: &[&Record], slower: u64, behind: u64) -> Ron
             }
             What::Recover(_) => {
                 if let Some((place, since)) = down.remove(&record.node) {
-                    let long = Span::from_nanos(at.as_nanos() - since.as_nanos());
+                    let long = (at.as_nanos() - since.as_nanos()).saturating_sub(behind);
+                    let long = Span::from_nanos(long);
                     all[place].set("for", time(long, slower));
                 }
             }

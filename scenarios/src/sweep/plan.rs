@@ -304,6 +304,12 @@ impl Plan {
                         self.warnings.push(problem);
                     }
                 }
+                if let Some(warning) = scenario
+                    .unused_chaos()
+                    .filter(|it| !self.warnings.contains(it))
+                {
+                    self.warnings.push(warning);
+                }
                 if let Some(axis) = overruled(&base.sweep.axes, values, &scenario) {
                     let title = format!("`{}` is varied, and set to one value, too", axis.name);
                     let problem = Problem::error(format::Code::S106, axis.place, title)

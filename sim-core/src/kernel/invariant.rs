@@ -47,6 +47,7 @@
 //! ```
 
 use std::any::{Any, TypeId};
+use std::borrow::Cow;
 use std::rc::Rc;
 
 use super::id::NodeId;
@@ -106,14 +107,19 @@ enum Rule {
 /// A layer of a process, with its disk. Which it is can be told from its type.
 #[derive(Clone, Copy)]
 pub struct Layer<'a> {
+    of_type: TypeId,
     state: &'a dyn Any,
     disk: &'a dyn Any,
 }
 
 impl<'a> Layer<'a> {
     /// The layer `P`.
-    pub const fn of<P: Protocol>(state: &'a P, disk: &'a P::Disk) -> Layer<'a> {
-        Layer { state, disk }
+    pub fn of<P: Protocol>(state: &'a P, disk: &'a P::Disk) -> Layer<'a> {
+        Layer {
+            of_type: TypeId::of::<P>(),
+            state,
+            disk,
+        }
     }
 }
 
@@ -190,10 +196,13 @@ impl Invariant {
         match &self.rule {
             Rule::States(rule) => {
                 let mut left = self.own(all);
+                if left.is_sorted_by(|one, next| one.node < next.node) {
+                    return Some(rule(&left));
+                }
                 loop {
                     // The first of each process, then the second.
                     let (mut first, mut others) = (Vec::with_capacity(left.len()), Vec::new());
-                    for found in left {
+                    for &found in left.iter() {
                         let has = first
                             .last()
                             .is_some_and(|last: &Found<'_>| last.node == found.node);
@@ -203,7 +212,7 @@ impl Invariant {
                     if judged.is_err() || others.is_empty() {
                         return Some(judged);
                     }
-                    left = others;
+                    left = Cow::Owned(others);
                 }
             }
             Rule::Pairs(rule) => {
@@ -228,7 +237,8 @@ impl Invariant {
             }
             Rule::Steps(_) if before.is_empty() => None,
             Rule::Steps(rule) => {
-                let pairs = self.own(before).into_iter().zip(self.own(after));
+                let (before, after) = (self.own(before), self.own(after));
+                let pairs = before.iter().zip(after.iter());
                 let mut judged = pairs.map(|(a, b)| rule(a.layer.state, b.layer.state));
                 let wrong = judged.find(Result::is_err).unwrap_or(Ok(()));
                 Some(wrong.map_err(|what| format!("node {}: {what}", node.0)))
@@ -237,11 +247,18 @@ impl Invariant {
     }
 
     /// The layers that it is about.
-    fn own<'a>(&self, all: &[Found<'a>]) -> Vec<Found<'a>> {
-        let own = all
-            .iter()
-            .filter(|found| found.layer.state.type_id() == self.layer);
-        own.copied().collect()
+    fn own<'f, 'a>(&self, all: &'f [Found<'a>]) -> Cow<'f, [Found<'a>]> {
+        let is_own = |found: &Found<'_>| self.is_about(found.layer);
+        match all.iter().all(is_own) {
+            true => Cow::Borrowed(all),
+            false => all.iter().copied().filter(is_own).collect(),
+        }
+    }
+
+    /// Is it about this layer?
+    #[inline]
+    pub(crate) fn is_about(&self, layer: Layer<'_>) -> bool {
+        layer.of_type == self.layer
     }
 }
 

@@ -25,6 +25,7 @@ use super::faults::fault::newcomers;
 use super::interpret::Cause;
 use super::journal::{EventKind, Journal};
 use super::live::Live;
+use super::lull::Lull;
 use super::outcome::{Counters, Ended};
 use super::processes::Processes;
 use super::processes::busy::Waiting;
@@ -49,6 +50,7 @@ pub struct Engine<'s, C: ?Sized> {
     pub(super) faults: Faults,
     pub(super) journal: Journal<'s>,
     pub(super) step: HandlerContext,
+    pub(super) lull: Lull,
     /// Somebody asked for an invariant of the states of processes.
     pub(super) inspects: bool,
     /// Accounted bytes of the states of processes and of the overlay, when they were last looked at; if it was too much, what all
@@ -88,6 +90,7 @@ impl<'s, C> Engine<'s, C> {
                 env,
                 effects: Vec::new(),
             },
+            lull: Lull::default(),
             inspects: false,
             state: 0,
             look_at: FIRST_LOOK,
@@ -111,6 +114,7 @@ impl<'s, C> Engine<'s, C> {
             faults: self.faults.clone(),
             journal: self.journal.fork(),
             step: self.step.clone(),
+            lull: self.lull,
             inspects: self.inspects,
             state: self.state,
             look_at: self.look_at,
@@ -160,6 +164,7 @@ impl AnyEngine<'_> {
             return;
         };
         self.activity.set(Activity::Engine);
+        let last = self.schedule.now();
         // In real time things happen when there is time for them, never before they are due.
         self.schedule.advance(at);
         match due {
@@ -167,14 +172,18 @@ impl AnyEngine<'_> {
                 self.wait_or_work(node, Waiting::Event(due));
             }
             Due::Message(_) | Due::Unicast(_) => self.arrive(node, due),
-            Due::Timer(row) if !self.timers.is_armed(row) => self.expire(node, row),
+            Due::Timer(row) if !self.timers.is_armed(row) => {
+                self.expire(node, row);
+                let events = self.journal.events();
+                self.lull.extend(last, events, events);
+            }
             Due::Timer(_) if self.was_missed(at) => {
                 self.schedule.push(self.schedule.now(), node, due)
             }
             Due::Timer(_) if self.is_engaged(node) => self.wait_or_work(node, Waiting::Event(due)),
             Due::Timer(row) => self.expire(node, row),
             Due::Job(row) => self.job_is_due(node, row, at),
-            Due::Fault(row) => self.fault_is_due(row),
+            Due::Fault(row) => self.fault_is_due(row, last),
             Due::Resume => self.resume(node),
         }
     }

@@ -125,17 +125,27 @@ impl<P: Port> Judge<P> {
     pub(super) fn inspect(
         &mut self,
         moment: Moment,
-        all: &[Found<'_>],
-        step: (NodeId, &[Found<'_>], &[Found<'_>]),
+        node: NodeId,
+        [mut all, mut before, mut after]: [Vec<Found<'_>>; 3],
     ) {
+        // Most often all invariants are about one layer: then none of them has to look for it.
+        let is_judged = |found: &Found<'_>| {
+            self.watched.iter().any(|watched| match &watched.promise {
+                Promise::State { invariant, .. } => invariant.is_about(found.layer),
+                Promise::Port { .. } => false,
+            })
+        };
+        for layers in [&mut all, &mut before, &mut after] {
+            layers.retain(is_judged);
+        }
         for watched in &mut self.watched {
             if let (Promise::State { invariant, seen }, None) =
                 (&mut watched.promise, &watched.broken)
-                && let Some(judged) = invariant.judge(all, step)
+                && let Some(judged) = invariant.judge(&all, (node, &before, &after))
             {
                 *seen += 1;
                 if let Err(what) = judged {
-                    watched.broken = Some((moment, Violation::new(moment, &[step.0], what)));
+                    watched.broken = Some((moment, Violation::new(moment, &[node], what)));
                 }
             }
         }

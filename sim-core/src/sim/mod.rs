@@ -68,6 +68,7 @@ mod journal;
 mod judge;
 mod levels;
 mod live;
+mod lull;
 mod outcome;
 mod processes;
 mod programs;

@@ -445,6 +445,7 @@ impl<P: Node> Cluster for Programs<'_, P> {
         // Who asks only for invariants of steps does not want to see all processes.
         let mut all = Vec::new();
         if self.judge.has_open(|invariant| !invariant.is_of_steps()) {
+            all.reserve(4 * self.processes.len());
             for (place, process) in self.processes.iter().enumerate() {
                 let node = node_id(place);
                 process.layers(&process.program, (node, is_up(node)), &mut all);
@@ -458,7 +459,7 @@ impl<P: Node> Cluster for Programs<'_, P> {
             process.layers(before, (node, true), &mut then);
             process.layers(&process.program, (node, true), &mut now);
         }
-        self.judge.inspect(moment, &all, (node, &then, &now));
+        self.judge.inspect(moment, node, [all, then, now]);
     }
 
     fn finish(&mut self, end: &End) -> Vec<Verdict> {

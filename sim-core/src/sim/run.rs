@@ -135,7 +135,7 @@ impl AnyEngine<'_> {
         loop {
             if self.is_quiet() {
                 self.check_rows();
-                let quiet_since = Some(self.schedule.now());
+                let quiet_since = Some(self.lull.since(self.schedule.now(), self.journal.events()));
                 if self.limits.when_quiescent {
                     return Some((Ended::Quiescent, quiet_since));
                 }

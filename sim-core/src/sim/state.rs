@@ -9,6 +9,7 @@ use crate::kernel::time::SimTime;
 use super::cluster::{PlainEffect, Value};
 use super::engine::{AnyEngine, environment, node_id};
 use super::faults::Faults;
+use super::lull::Lull;
 use super::processes::Processes;
 use super::processes::busy::{Waiting, Work};
 use super::processes::impairment::InForce;
@@ -32,6 +33,7 @@ impl AnyEngine<'_> {
         );
         self.cluster.restart(setup.nodes, setup.limits.memory);
         self.state = 0;
+        self.lull = Lull::default();
         self.look_at = FIRST_LOOK;
         self.limits = setup.limits;
         self.progress = Progress::Ready;

@@ -84,6 +84,9 @@ impl<'a> Planner<'a> {
     }
 
     fn plan(&self, fault: &Fault, all: &mut Faults) {
+        if fault.kind.chaos().is_some() {
+            return;
+        }
         let lasting = fault.end;
         let fault_of = |trigger, action| sim::Fault {
             number: self.number,
@@ -312,6 +315,7 @@ impl<'a> Planner<'a> {
                 by: by.as_nanos(),
             },
             FaultKind::Byzantine { .. }
+            | FaultKind::Chaos(_)
             | FaultKind::Churn { .. }
             | FaultKind::Partition { .. }
             | FaultKind::OneWay { .. }
@@ -423,6 +427,7 @@ pub(super) fn in_words(fault: &Fault) -> String {
             Drift::Ppm(ppm) => words.push_str(&format!(" of {ppm} ppm")),
             Drift::Within(width) => words.push_str(&format!(" within {width} ppm")),
         },
+        FaultKind::Chaos(_) => words.push_str(", which only `stormglass check` draws"),
         FaultKind::Step { by, .. } => words.push_str(&format!(" of {by}")),
         FaultKind::Churn { from, until, .. } => {
             if *from > Span::ZERO {

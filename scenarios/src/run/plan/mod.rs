@@ -128,7 +128,7 @@ fn all_faults(scenario: &Scenario) -> Vec<Option<FaultReport>> {
             id: format!("faults[{}]", fault.index),
             what: faults::in_words(fault),
             fired: 0,
-            may_rest: false,
+            may_rest: fault.kind.chaos().is_some(),
             place: Some(fault.place),
         })
     });

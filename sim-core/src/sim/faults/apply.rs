@@ -50,9 +50,21 @@ impl AnyEngine<'_> {
             .for_each(|fault| self.begin_fault(fault, cause));
     }
 
-    pub(crate) fn fault_is_due(&mut self, row: u32) {
+    /// A phase of a fault is due; what was due before it was so at `last`.
+    pub(crate) fn fault_is_due(&mut self, row: u32, last: SimTime) {
         match Phase::of(row) {
-            Phase::Begin(fault) => self.begin_fault(fault, 0),
+            Phase::Begin(fault) => {
+                let before = self.journal.events();
+                self.begin_fault(fault, 0);
+                let action = &self.faults.list[fault as usize].action;
+                let stops_or_starts = matches!(
+                    action,
+                    Action::Crash { .. } | Action::Leave(_) | Action::Join(_)
+                );
+                if !stops_or_starts || self.journal.events() == before {
+                    self.lull.extend(last, before, self.journal.events());
+                }
+            }
             Phase::End(fault) => self.end_fault(fault),
             Phase::Flap(fault) => self.flap(fault),
         }

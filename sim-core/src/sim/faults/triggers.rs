@@ -66,7 +66,9 @@ impl Occurrences {
             let Some(all) = self.0.get_mut(&key) else {
                 continue;
             };
-            for awaited in all.iter_mut().filter(|awaited| is_it(&awaited.wanted)) {
+            // The faults of a series wait for the same, which is looked for once.
+            let series = all.chunk_by_mut(|one, next| one.wanted == next.wanted);
+            for awaited in series.filter(|series| is_it(&series[0].wanted)).flatten() {
                 awaited.left -= 1;
                 if awaited.left == 0 {
                     due.push(awaited.fault);

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
 
 use super::repeats::Repeats;
-use crate::messaging::port::{Messaging, Progress};
+use crate::messaging::port::{Demand, Messaging, Progress};
 use crate::messaging::{MessageId, Replay};
 
 /// The checker. It remembers when each message was processed.
@@ -18,6 +18,8 @@ pub struct NoDuplicateEffect {
     processed: BTreeMap<MessageId, (Moment, usize)>,
     /// What was replayed: each time allows for one effect more of messages that had been published.
     replays: Vec<Replay>,
+    /// Replays that were asked for and not announced. They count too: a leader may fall after it has written one and before it says so.
+    asked: Vec<Replay>,
     /// How many replays there had been when a message was published, if any.
     replays_before: BTreeMap<MessageId, usize>,
 }
@@ -25,12 +27,18 @@ pub struct NoDuplicateEffect {
 impl Property<Messaging> for NoDuplicateEffect {
     fn see(&mut self, moment: Moment, fact: &Fact<'_, Messaging>) -> Result<(), Violation> {
         self.repeats.see(moment, fact);
+        if let Fact::Requested(_, Demand::Replay(replay)) = fact {
+            self.asked.push(*replay);
+        }
         let Fact::Indicated(node, said) = *fact else {
             return Ok(());
         };
         match said {
             _ if self.repeats.has_failed(node) => Ok(()),
             Progress::Replayed(replay) => {
+                if let Some(place) = self.asked.iter().position(|asked| asked == replay) {
+                    self.asked.remove(place);
+                }
                 self.replays.push(*replay);
                 Ok(())
             }
@@ -49,6 +57,7 @@ impl Property<Messaging> for NoDuplicateEffect {
                 self.processed.insert(*id, (moment, times));
                 let before = self.replays_before.get(&id.in_queue(0));
                 let since = self.replays.iter().skip(before.copied().unwrap_or(0));
+                let since = since.chain(&self.asked);
                 if times <= 1 + since.filter(|it| it.is_for(id.producer.group())).count() {
                     return Ok(());
                 }

@@ -257,10 +257,7 @@ pub fn checker<P: Payload, G: Promises>(
             whom: G::VALIDITY,
             table,
         }),
-        "no_duplication" => Box::new(NoDuplication {
-            table,
-            deliveries: 0,
-        }),
+        "no_duplication" => Box::new(NoDuplication::new(table)),
         // Where nobody is Byzantine they are the same, and elsewhere nothing is asked of whoever is.
         "no_creation" | "integrity" => Box::new(NoCreation::new()),
         "agreement" | "uniform_agreement" => Box::new(Agreement {
