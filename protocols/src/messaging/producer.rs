@@ -69,7 +69,7 @@ impl fmt::Display for Unconfirmed {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Producer<M, Q> {
     pub(super) settings: ProducerSettings,
-    incarnation: u32,
+    pub(super) incarnation: u32,
     /// The number of the next demand.
     next: u32,
     /// What the broker has not answered, each batch by the name of its first message.

@@ -111,7 +111,9 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
             return 1;
         };
         let mut bytes = 0;
-        let fits = |(_, demand): &&(MessageId, Demand)| match demand {
+        let fits = |(id, demand): &&(MessageId, Demand)| match demand {
+            // An answer names only the first of a batch. One to an earlier life may still come, and must not confirm a longer batch.
+            _ if id.producer.incarnation != self.incarnation => false,
             Demand::Publish(publish) | Demand::Change(publish) => {
                 bytes += wire::size(publish) as u64;
                 bytes <= batching.bytes

@@ -20,7 +20,7 @@ use super::in_sync::{Message, Replication, Term};
 use super::noted::Noted;
 use super::store::{Change, Store};
 use super::{Broker, BrokerSettings, BrokerTimer};
-use crate::messaging::{Messaging, Telling};
+use crate::messaging::{Messaging, Progress, Telling};
 use crate::replicated_log::{Demand, Notice, ReplicatedLog};
 
 /// After so many entries of the replicated log the state takes their place.
@@ -261,6 +261,8 @@ impl<Q: AtLeast<FairLoss>> Quorum<Q> {
                 Effect::Disarm(timer) => fx.disarm(QuorumTimer::Member(timer)),
                 Effect::Mark(name) => fx.mark(name),
                 Effect::Level(name, value) => fx.level(name, value),
+                // It promises nothing, and has to be said before the write, which may outlive this leader.
+                Effect::Indicate(said @ Progress::Routed { .. }) => fx.indicate(said),
                 seen => leading.held.push_back((leading.changes, seen)),
             }
         }

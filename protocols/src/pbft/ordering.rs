@@ -25,9 +25,10 @@ fn is_command<C: PartialEq>(item: &Item<C>, command: &C) -> bool {
 
 /// The primary.
 impl<C: Payload> Pbft<C> {
-    /// Was this carried out a little while ago, or is it about to be?
+    /// Was this carried out a little while ago? What is decided behind a gap is not: only another primary may fill that (§4.4).
     pub(super) fn has_done(&self, command: &C) -> bool {
-        let decided = self.slots.values().filter_map(|it| it.decided.as_ref());
+        let executed = self.slots.range(..=self.executed);
+        let decided = executed.filter_map(|(_, it)| it.decided.as_ref());
         let last = self.stable.iter().flat_map(|it| &it.checkpoint.items);
         let mut done = decided.chain(&self.since).chain(last);
         done.any(|item| is_command(item, command))
@@ -36,8 +37,14 @@ impl<C: Payload> Pbft<C> {
     /// Has it a place in the log already?
     fn has_place(&self, command: &C) -> bool {
         let accepted = self.slots.values().filter_map(|it| it.accepted.as_ref());
-        let mut accepted = accepted.filter(|it| it.view == self.view);
-        accepted.any(|it| is_command(&it.item, command)) || self.has_done(command)
+        let accepted = accepted
+            .filter(|it| it.view == self.view)
+            .map(|it| &it.item);
+        let decided = self.slots.values().filter_map(|it| it.decided.as_ref());
+        accepted
+            .chain(decided)
+            .any(|item| is_command(item, command))
+            || self.has_done(command)
     }
 
     /// Gives a command its place, unless the others are too far behind: then it waits for the next checkpoint.

@@ -9,7 +9,7 @@ use sim_core::kernel::prelude::*;
 use super::journal::{Entry, Journal, Numbered};
 use super::message::Replication;
 use super::server::{Acks, Server, ServerSettings, ServerTimer};
-use crate::messaging::Handover;
+use crate::messaging::{Handover, Progress};
 use crate::partitioned_log::message::Message as Plain;
 use crate::partitioned_log::noted::Noted;
 use crate::partitioned_log::{Broker, BrokerTimer};
@@ -134,6 +134,8 @@ impl<Q: AtLeast<FairLoss>> Leading<Q> {
                 Effect::Disarm(timer) => fx.disarm(ServerTimer::Member(timer)),
                 Effect::Mark(name) => fx.mark(name),
                 Effect::Level(name, value) => fx.level(name, value),
+                // It promises nothing, and has to be said before the write, which may outlive this leader.
+                Effect::Indicate(said @ Progress::Routed { .. }) => fx.indicate(said),
                 Effect::Request(_) | Effect::Indicate(_) => {
                     if settings.acks != Acks::All && is_answer(&effect) {
                         Self::carry_out(effect, fx);

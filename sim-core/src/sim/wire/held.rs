@@ -19,6 +19,8 @@ pub(crate) struct Held {
     pub(super) row: u32,
     /// How long it will travel once it may, and how much later a Byzantine process sends it.
     delay: [Span; 2],
+    /// It is late on purpose: that trouble is over only when it has arrived.
+    is_late: bool,
 }
 
 impl Held {
@@ -45,6 +47,7 @@ impl AnyEngine<'_> {
             to,
             row,
             delay,
+            is_late: copy.late > Span::ZERO,
         });
     }
 
@@ -57,6 +60,7 @@ impl AnyEngine<'_> {
                 to,
                 row,
                 delay,
+                is_late,
             } = held;
             if self.faults.cut_between(from, to).is_some() {
                 self.wire.held.push(held);
@@ -72,6 +76,9 @@ impl AnyEngine<'_> {
             };
             let law = network.law_between(from, to);
             let at = self.arrival(&network, law, copy, self.schedule.now(), delay);
+            if is_late {
+                self.faults.last_until(at);
+            }
             if self.arrives(to, at, row) == 0 {
                 let left = self.wire.in_flight.get(row).left;
                 self.expect_copies(row, left - 1);

@@ -23,7 +23,7 @@ struct Window {
 
 /// Where a number lies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Place {
+enum InWindow {
     New,
     Known,
     Above,
@@ -35,12 +35,12 @@ impl Window {
         bits: [0; WORDS],
     };
 
-    fn place(&self, seq: u64) -> Place {
+    fn place(&self, seq: u64) -> InWindow {
         match seq.checked_sub(self.below) {
-            None => Place::Known,
-            Some(ahead) if ahead >= WINDOW => Place::Above,
-            Some(_) if self.has(seq) => Place::Known,
-            Some(_) => Place::New,
+            None => InWindow::Known,
+            Some(ahead) if ahead >= WINDOW => InWindow::Above,
+            Some(_) if self.has(seq) => InWindow::Known,
+            Some(_) => InWindow::New,
         }
     }
 
@@ -59,7 +59,7 @@ impl Window {
         self.close();
     }
 
-    /// Puts in a number that is [`Place::New`].
+    /// Puts in a number that is [`InWindow::New`].
     fn insert(&mut self, seq: u64) {
         let (word, bit) = position(seq);
         self.bits[word] |= bit;
@@ -140,12 +140,12 @@ impl Records {
         record.window.advance(base);
         let below = record.window.below;
         match record.window.place(stamp.seq) {
-            Place::New => {
+            InWindow::New => {
                 record.window.insert(stamp.seq);
                 Admission::New { below }
             }
-            Place::Known => Admission::Known,
-            Place::Above => Admission::Above,
+            InWindow::Known => Admission::Known,
+            InWindow::Above => Admission::Above,
         }
     }
 

@@ -35,6 +35,17 @@ impl NoLostMessage {
             0 => self.queues.iter().copied().chain([0]).collect(),
             queue => Vec::from([queue]),
         };
+        // A deposed leader may say again where a message goes. A copy that is done since is not owed anew.
+        let mut is_open = |queue: u8| {
+            let id = id.in_queue(queue);
+            self.published.contains(&copy(id)) || self.accepted.note(&id).is_some()
+        };
+        let moves = |queue: &u8| {
+            is_open(*queue) && (*queue == id.producer.queue || !queues.contains(queue))
+        };
+        if !from.iter().any(moves) {
+            return;
+        }
         let (mut was_published, mut was_accepted) = (false, false);
         for queue in from {
             let id = id.in_queue(queue);
