@@ -123,7 +123,8 @@ const WORDS: [(&str, &str); 15] = [
     (
         "chaos",
         "`stormglass check FILE --chaos`: each run has other trouble, drawn from its number: crashes, restarts, partitions, pauses, \
-         delays, latecomers (a few single messages), losses, clocks, traitors. Never more nodes are faulty than the protocol bears. `--run 7` does run 7 again.",
+         delays, latecomers (a few single messages), losses, clocks, disks, traitors. Never more nodes are faulty than the protocol bears. \
+         `--run 7` does run 7 again. In a file, `faults: [Chaos()]` asks for the same.",
     ),
     (
         "within",

@@ -152,6 +152,14 @@ fn absent(registry: &Registry, path: &Path) -> String {
     }
     let files = registry.library().iter();
     let scenarios: Vec<_> = files.filter_map(LibraryFile::scenario).collect();
+    if let Some((scenario, variant)) = name.split_once('/')
+        && scenarios.contains(&scenario)
+        && !variant.contains(['.', '/'])
+    {
+        return format!(
+            "{name}: there is no such file (did you mean `{scenario} --variant {variant}`?)"
+        );
+    }
     if scenarios.is_empty() || name.contains(['.', '/']) {
         return format!("{name}: there is no such file");
     }

@@ -60,6 +60,9 @@ pub struct RunArgs {
     /// Succeed if there is nothing to run
     #[arg(long)]
     pub allow_empty: bool,
+    /// Other runs follow, so this one will not be `latest`
+    #[arg(skip)]
+    pub more_follow: bool,
 }
 
 impl RunArgs {
@@ -76,6 +79,7 @@ impl RunArgs {
             profile: false,
             out: folder.to_owned(),
             allow_empty: false,
+            more_follow: false,
         }
     }
 }
@@ -127,6 +131,9 @@ pub fn run(out: Out, registry: &Registry, args: &RunArgs) -> Exit {
     build(out);
     interrupt::listen(!out.is_terminal());
     if let Some(seeds) = &args.seeds {
+        if planned.iter().any(|this| this.scenario.chaos().is_some()) {
+            out.note("note: only `stormglass check` draws faults for `Chaos`");
+        }
         match search(out, registry, &mut sources, &planned, seeds, &options(args)) {
             Search::Found(failed) => planned = vec![*failed],
             Search::Over(exit) => return exit,
@@ -184,7 +191,7 @@ pub fn run_all(out: Out, args: &RunArgs, sources: &Sources, planned: &[Planned])
             None => started.elapsed(),
         };
         let again = again(this, args);
-        let called = called(scenario, many.is_some(), args);
+        let called = called(scenario, many.is_some() || args.more_follow, args);
         let document = json::run(sources, scenario, &run, &again);
         let panic_place = panics::place();
         let mut shown = screen::RunReport {

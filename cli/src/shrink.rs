@@ -40,6 +40,11 @@ pub struct ShrinkArgs {
 
 /// Makes a run small that failed, whether it was meant to or not.
 pub fn shrink(out: Out, registry: &Registry, args: &ShrinkArgs) -> Exit {
+    if args.run.ends_with(".ron") {
+        let (program, file) = (plan::program(), quoted(&args.run));
+        out.complain(format_args!("error: {file} is a scenario, not a run: first `{program} run {file}`, then `{program} shrink`"));
+        return Exit::Usage;
+    }
     interrupt::listen(false);
     let runs = args.out.as_deref().unwrap_or(Path::new(RUNS));
     let (text, path) = match folder::read(runs, &args.run, folder::RESOLVED).map_err(refused) {
@@ -93,7 +98,7 @@ pub fn shrink(out: Out, registry: &Registry, args: &ShrinkArgs) -> Exit {
         return Exit::Internal;
     };
     out.note(format_args!("{} runs", shrunk.runs));
-    let exit = keep(out, surroundings, &folder, &shrunk, runs);
+    let exit = keep(out, surroundings, &folder, &shrunk, &RunArgs::to(runs));
     match interrupt::asked() {
         true => Exit::Interrupted,
         false => exit,
@@ -140,7 +145,7 @@ pub fn keep(
     surroundings: Surroundings<'_>,
     folder: &Path,
     shrunk: &Shrunk,
-    runs: &Path,
+    args: &RunArgs,
 ) -> Exit {
     let words = file_name(&shrunk.failure.promise);
     // What another search has left there stays.
@@ -163,7 +168,7 @@ pub fn keep(
     let mut exit = Exit::Held;
     if let Some(mut planned) = Planned::of_text(&mut sources, &shown, text, registry) {
         planned.again = Some(format!("{} run {}", plan::program(), quoted(&shown)));
-        let ran = run_all(out, &RunArgs::to(runs), &sources, &[planned]);
+        let ran = run_all(out, args, &sources, &[planned]);
         // That it fails is as it should be.
         exit = if ran == Exit::Io { ran } else { exit };
     }

@@ -8,7 +8,7 @@ use shipped::shipped;
 
 use crate::golden::all_files;
 
-/// So many runs are done before a search gives up.
+/// So many runs are done before a search gives up; twice as many with more trouble than the protocol bears.
 const RUNS: u64 = 2_000;
 
 /// A scenario or a variant of it, and what it is meant to break.
@@ -116,7 +116,7 @@ fn what_breaks_on_purpose_is_found() {
             let nodes = sought.scenario.nodes;
             let told = match sought.run(surroundings, None, RUNS) {
                 Some(run) => format!("run {run}"),
-                None => match sought.run(surroundings, Some(nodes), RUNS) {
+                None => match sought.run(surroundings, Some(nodes), 2 * RUNS) {
                     Some(run) => format!("run {run} with --faulty {nodes}"),
                     None => "-".to_owned(),
                 },
@@ -131,5 +131,5 @@ fn what_breaks_on_purpose_is_found() {
         }
     }
     println!("{found} of {all}");
-    assert!(5 * found > 4 * all, "{found} of {all}");
+    assert_eq!(found, all);
 }

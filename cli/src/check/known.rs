@@ -4,7 +4,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use scenarios::format::{Overrides, read};
+use scenarios::format::{Overrides, Scenario, read};
 use scenarios::run::{Options, Verdict, run};
 
 use super::Checked;
@@ -30,6 +30,28 @@ impl Known {
 }
 
 impl Checked<'_> {
+    /// Reads a failure with the settings that its protocol has in the scenario now: they may be the cure. It keeps its own if those do not
+    /// fit, or are of another protocol.
+    fn as_of_now(&self, path: &str, text: String) -> Option<Scenario> {
+        let (mut sources, registry) = (
+            self.surroundings.sources.clone(),
+            self.surroundings.registry,
+        );
+        let file = sources.add(path, text);
+        let then = read(&sources, file, &Overrides::default(), registry).scenario?;
+        let protocol = &self.planned.scenario.protocol_text;
+        if then.protocol_text.split('(').next() != protocol.split('(').next() {
+            return Some(then);
+        }
+        let overrides = Overrides {
+            sets: vec![sources.add("--set", format!("protocol={protocol}"))],
+            ..Overrides::default()
+        };
+        read(&sources, file, &overrides, registry)
+            .scenario
+            .or(Some(then))
+    }
+
     /// Runs what has failed before, and says whether it still does.
     pub(super) fn known(&self, folder: &Path) -> Known {
         let mut known = Known {
@@ -60,11 +82,9 @@ impl Checked<'_> {
                     continue;
                 }
             };
-            let mut sources = self.surroundings.sources.clone();
-            let file = sources.add(shown.as_str(), text);
-            let registry = self.surroundings.registry;
-            let reading = read(&sources, file, &Overrides::default(), registry);
-            let run = reading.scenario.map(|it| run(&it, Options::default()));
+            let run = self
+                .as_of_now(&shown, text)
+                .map(|it| run(&it, Options::default()));
             let (exit, now) = match run.map(|run| run.verdict) {
                 None => (Exit::Usage, "cannot be read any more"),
                 Some(Verdict::Pass) => (Exit::Held, "holds now"),

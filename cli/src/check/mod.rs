@@ -59,7 +59,7 @@ pub struct CheckArgs {
     /// With `--first`: search so many times, each time with other seeds, and tell how many runs that took (the median)
     #[arg(long, value_name = "N", requires = "first", value_parser = above_zero)]
     pub searches: Option<usize>,
-    /// Do only this run of the search, and show all of it
+    /// Do only this run of the search, and show all of it; every expectation is judged
     #[arg(long = "run", value_name = "N", value_parser = whole_number::<u64>, conflicts_with_all = ["seeds", "long", "first"])]
     pub only: Option<u64>,
     /// Draw trouble for each run, no more than the protocol claims to bear: all, or some of crashes, restarts, partitions, pauses,
@@ -113,7 +113,7 @@ fn families(text: &str) -> Result<Families, String> {
     let known = |name: &str| {
         let found = FaultFamily::ALL
             .iter()
-            .find(|(known, _)| *known == name.trim());
+            .find(|(known, _)| known.eq_ignore_ascii_case(name.trim()));
         let names = FaultFamily::ALL.map(|(name, _)| name).join(", ");
         found.map(|(_, family)| *family).ok_or_else(|| {
             let is_file = name.ends_with(".ron");
@@ -161,7 +161,7 @@ pub fn check(out: Out, registry: &Registry, args: &CheckArgs) -> Exit {
     interrupt::listen(false);
     let mut worst = Exit::Held;
     let mut lines = Vec::new();
-    for this in &planned {
+    for (place, this) in (1..).zip(&planned) {
         let checked = Checked {
             out,
             surroundings: Surroundings {
@@ -170,6 +170,7 @@ pub fn check(out: Out, registry: &Registry, args: &CheckArgs) -> Exit {
                 registry: registry.entries(),
             },
             planned: this,
+            more_follow: place < planned.len(),
             chaos: args.chaos_of(&this.scenario),
             args,
             shard,
@@ -201,6 +202,8 @@ struct Checked<'c> {
     out: Out,
     surroundings: Surroundings<'c>,
     planned: &'c Planned,
+    /// Other scenarios are checked after this one.
+    more_follow: bool,
     chaos: Option<ChaosSettings>,
     args: &'c CheckArgs,
     shard: Shard,
@@ -239,10 +242,10 @@ impl Checked<'_> {
             chaos: chaos.as_ref(),
             asked: &self.args.overriding.expect,
         };
-        self.tell_what_is_not_judged();
         if let Some(number) = self.args.only {
             return (self.show(&hunt, number), line);
         }
+        self.tell_what_is_not_judged();
         let mut folder = beside(&self.planned.file, &scenario.name);
         let mut known = self.known(&folder);
         if let Some(out) = &self.args.out {
@@ -288,7 +291,7 @@ impl Checked<'_> {
             .map(|(place, group)| (self.shrink(hunt, &group, place, all), group))
             .collect();
         groups.sort_by_key(|(shrunk, _)| shrunk.as_ref().map_or(u64::MAX, |it| it.deliveries));
-        for (shrunk, mut group) in groups {
+        for (place, (shrunk, mut group)) in (1..).zip(groups) {
             let Some(shrunk) = shrunk else {
                 let (told, again) = (group.found.told(seen.runs), self.again(group.found.first()));
                 out.answer(format_args!("\n{told}: {}\n{again}", group.failure.promise));
@@ -302,7 +305,11 @@ impl Checked<'_> {
                 false => "made smaller",
             };
             out.answer(format_args!("\n{told}, {small}:\n"));
-            exit = exit.worst(keep(out, self.surroundings, folder, &shrunk, self.runs()));
+            let args = RunArgs {
+                more_follow: self.more_follow || place < all,
+                ..RunArgs::to(self.runs())
+            };
+            exit = exit.worst(keep(out, self.surroundings, folder, &shrunk, &args));
             self.others(&group, seen.runs);
             line.smallest
                 .get_or_insert((shrunk.failure.promise, shrunk.deliveries));

@@ -98,7 +98,11 @@ impl Checked<'_> {
             ));
         } else {
             let pass = out.style(Style::Good, "PASS");
-            out.answer(format_args!("{pass}   nothing broke\n"));
+            let meant = match &self.planned.scenario.expect_violation[..] {
+                [] => String::new(),
+                meant => format!(", apart from what is meant to: {}", meant.join(", ")),
+            };
+            out.answer(format_args!("{pass}   nothing broke{meant}\n"));
         }
         exit
     }

@@ -87,6 +87,7 @@ impl FaultFamily {
 
 words! {
     FAMILIES: FaultFamily = {
+        noun: "trouble",
         around: "faults: [Chaos(only: [..])]",
     }
     /// nodes stop for good

@@ -79,6 +79,9 @@ impl Chaos {
         // Who asks for more than the protocol claims gets it.
         let is_beyond = faulty.is_some();
         let why_not = |family: FaultFamily| match family {
+            FaultFamily::Crashes | FaultFamily::Traitors if faulty == Some(0) => {
+                Some("`faulty` is 0")
+            }
             FaultFamily::Crashes | FaultFamily::Traitors if bears == 0 => {
                 Some("the protocol does not claim to bear that (`--faulty 1` tries it)")
             }
