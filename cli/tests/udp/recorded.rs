@@ -180,13 +180,17 @@ fn a_recording_that_was_cut_off_replays_as_far_as_it_goes() {
     let (stage, path) = recorded();
     let whole = stage.run(&["replay", "latest"]);
     let bytes = fs::read(&path).expect("it is there");
-    for cut in [1, bytes.len() / 3, bytes.len() / 2] {
+    let is_told = |cut: usize| {
         fs::write(&path, &bytes[..bytes.len() - cut]).expect("there is room");
         let replay = stage.run(&["replay", "latest"]);
         assert_eq!(replay.code, Some(0), "{cut} bytes less: {replay:?}");
-        let told = replay.err.contains("ends in the middle of an entry");
-        assert!(told, "{cut} bytes less: {replay:?}");
         assert!(compared(&replay) <= compared(&whole));
+        replay.err.contains("ends in the middle of an entry")
+    };
+    assert!(is_told(1));
+    for cut in [bytes.len() / 3, bytes.len() / 2] {
+        // Real recordings differ, so a cut may fall between two entries. Then the next one does not.
+        assert!(is_told(cut) || is_told(cut + 1), "{cut} bytes less");
     }
 }
 
