@@ -39,9 +39,10 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         if (self.settings.announce, answer) == (Announce::Outbox, Answer::Refused) {
             // These changes are committed: it tries again later.
             let is_change = |demand: &Demand| matches!(demand, Demand::Change(_));
+            let was_batch = batch.len() > 1;
             let (changes, others) = batch.into_iter().partition(|(_, demand)| is_change(demand));
             batch = others;
-            self.keep(changes, fx);
+            self.keep(changes, was_batch, fx);
         }
         for (id, demand) in &batch {
             match (self.settings.announce, demand) {
@@ -71,21 +72,37 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         }
     }
 
-    /// These stay under way, each by itself: perhaps the broker refuses one of them only.
-    fn keep(&mut self, changes: Vec<(MessageId, Demand)>, fx: &mut impl Effects<Self>) {
-        let several = changes.len() > 1;
+    /// These stay under way, each by itself: perhaps the broker refuses one of them only. Those for which `in_flight` leaves no room wait
+    /// again, in their order.
+    fn keep(
+        &mut self,
+        mut changes: Vec<(MessageId, Demand)>,
+        was_batch: bool,
+        fx: &mut impl Effects<Self>,
+    ) {
+        let waiting = changes.split_off(self.room().min(changes.len()));
+        for (id, change) in waiting {
+            let place = self.unsent.partition_point(|(other, _)| *other < id);
+            self.unsent.insert(place, (id, change));
+            self.is_due = true;
+        }
         for (id, change) in changes {
             self.open.insert(id, Vec::from([(id, change)]));
-            if several {
+            if was_batch {
                 fx.arm(Unconfirmed(id), self.settings.retry);
             }
         }
     }
 
+    /// How many more batches may be under way.
+    fn room(&self) -> usize {
+        let most = self.settings.in_flight.map_or(usize::MAX, |n| n as usize);
+        most.saturating_sub(self.open.len())
+    }
+
     /// Sends what may be under way.
     pub(super) fn send_more(&mut self, fx: &mut impl Effects<Self>) {
-        let most = self.settings.in_flight.map_or(usize::MAX, |n| n as usize);
-        while self.open.len() < most
+        while self.room() > 0
             && let Some((id, _)) = self.unsent.front()
         {
             let (id, count) = (*id, self.next_batch());

@@ -40,6 +40,9 @@ pub struct Store {
     now: LocalTime,
     /// The results, if they are counts.
     tally: Tally,
+    /// Records of the last commit of a group in a partition, by offset, saved from retention: a broker that takes over announces their
+    /// results again. They are one batch at most, and no longer count as part of the log.
+    saved: BTreeMap<(u8, u32), Vec<(u64, Record)>>,
 }
 
 /// What changes in it.
@@ -171,9 +174,37 @@ impl Store {
     /// The records whose results were written last, for each group and of each partition.
     pub fn last_results(&self) -> impl Iterator<Item = (u8, Position, &Record)> {
         self.offsets.last().flat_map(|(group, from, upto)| {
-            let records = self.read(from, upto);
+            let saved = self.saved.get(&(group, from.partition));
+            let there = saved.is_none().then(|| self.read(from, upto));
+            let saved = saved.into_iter().flatten();
+            let saved = saved.map(move |(offset, record)| {
+                (
+                    Position {
+                        offset: *offset,
+                        ..from
+                    },
+                    record,
+                )
+            });
+            let records = saved.chain(there.into_iter().flatten());
             records.map(move |(at, record)| (group, at, record))
         })
+    }
+
+    /// Saves the records of the last commits, before some that lie before this position go.
+    fn save_last_results(&mut self, gone: Position) {
+        for (group, from, upto) in self.offsets.last() {
+            let key = (group, from.partition);
+            if from.partition == gone.partition
+                && from.offset < gone.offset
+                && !self.saved.contains_key(&key)
+            {
+                let records = self
+                    .read(from, upto)
+                    .map(|(at, record)| (at.offset, record.clone()));
+                self.saved.insert(key, records.collect());
+            }
+        }
     }
 
     /// What the group has counted, if its results are written here.
@@ -221,7 +252,10 @@ impl Disk for Store {
                 let partition = self.partitions.entry(partition).or_default();
                 partition.append(record, self.now);
             }
-            Change::Committed(group, from, upto) => self.offsets.commit(group, from, upto),
+            Change::Committed(group, from, upto) => {
+                self.saved.remove(&(group, from.partition));
+                self.offsets.commit(group, from, upto);
+            }
             Change::Replayed { id, replay } => {
                 self.accepted.insert_from(id.producer, id.number);
                 let there = |(number, partition): (&u32, &Partition)| {
@@ -229,6 +263,7 @@ impl Disk for Store {
                 };
                 let there = self.partitions.iter().map(there).collect();
                 self.offsets.rewind(replay, &there);
+                self.saved.retain(|(group, _), _| !replay.is_for(*group));
             }
             Change::Together(changes) => {
                 for change in changes {
@@ -237,11 +272,13 @@ impl Disk for Store {
             }
             Change::Time(now) => self.now = now,
             Change::Deleted(upto) => {
+                self.save_last_results(upto);
                 if let Some(partition) = self.partitions.get_mut(&upto.partition) {
                     partition.delete(upto.offset);
                 }
             }
             Change::Compacted(upto) => {
+                self.save_last_results(upto);
                 if let Some(partition) = self.partitions.get_mut(&upto.partition) {
                     partition.compact(upto.offset);
                 }

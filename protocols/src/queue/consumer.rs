@@ -119,7 +119,7 @@ pub enum ConsumerTimer {
     /// It is armed when the message comes, also if others are before it. So whoever asks why a message was processed finds how it came,
     /// and not the work before it.
     Worked(MessageId),
-    /// It is time to ask for a message: there was none, or the answer is lost.
+    /// It is time to ask again, for a message or about one: there was none, or the answer is lost.
     Ask,
 }
 
@@ -266,7 +266,12 @@ impl<Q: AtLeast<FairLoss>> Protocol for Consumer<Q> {
             }
             Event::Indication(_) => fx.mark("broker_message_refused"),
             Event::Timer(Worked(id)) => self.on_worked(id, fx),
-            Event::Timer(ConsumerTimer::Ask) => self.has_asked = false,
+            Event::Timer(ConsumerTimer::Ask) => {
+                self.has_asked = false;
+                for id in self.unclear.keys() {
+                    self.ask_producer(*id, fx);
+                }
+            }
         }
         if let Some(polling) = self.settings.polling
             && !self.has_stopped
@@ -322,6 +327,15 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         fx.arm(ConsumerTimer::Ask, polling.retry);
     }
 
+    /// Asks what a thin event is about. If the answer is lost, the next delivery leads to a new question; but a consumer that polls gets
+    /// no delivery while it holds a message, and needs a timer.
+    fn ask_producer(&self, id: MessageId, fx: &mut impl Effects<Self>) {
+        fx.send(id.producer.node, Either::Left(Handover::Ask(id)));
+        if let Some(polling) = self.settings.polling {
+            fx.arm(ConsumerTimer::Ask, polling.retry);
+        }
+    }
+
     fn on_delivery(&mut self, from: NodeId, delivery: Delivery, fx: &mut impl Effects<Self>) {
         let (life, tag) = (delivery.incarnation, delivery.tag);
         if life < self.broker_life || !self.seen.insert_bounded(life, tag, GAPS_MAX) {
@@ -330,7 +344,9 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         self.broker = from;
         if self.settings.polling.is_some() {
             self.has_asked = false;
-            fx.disarm(ConsumerTimer::Ask);
+            if self.unclear.is_empty() {
+                fx.disarm(ConsumerTimer::Ask);
+            }
         }
         if self.settings.fields.may_know.is_some() {
             let forbidden = self.settings.fields.forbidden(&delivery.publish);
@@ -369,7 +385,7 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
             return;
         }
         if self.settings.events == Events::Thin {
-            fx.send(id.producer.node, Either::Left(Handover::Ask(id)));
+            self.ask_producer(id, fx);
             self.unclear.insert(id, delivery);
             return;
         }
