@@ -207,8 +207,8 @@ impl<'a> Sweep<'a> {
         })
     }
 
-    /// Runs those of these that are missing; gives how many had been done before.
-    fn run_missing(&self, places: &[usize]) -> Result<usize, Exit> {
+    /// Runs those of these that are missing; gives all rows that there are now, and how many of these runs had been done before.
+    fn run_missing(&self, places: &[usize]) -> Result<(Merged, usize), Exit> {
         let (mut part, done) = self.part(places)?;
         let id = |place: &usize| &self.plan.runs[*place].id;
         let missing = |place: &usize| !done.here.contains(id(place));
@@ -223,17 +223,27 @@ impl<'a> Sweep<'a> {
                 "note: {many} rows of another build are run again"
             )),
         }
-        self.execute(&mut part, &todo)?;
+        let rows = self.execute(&mut part, &todo)?;
         if interrupt::asked() {
             return Err(Exit::Interrupted);
         }
-        Ok(places.len() - todo.len())
+        // To read a row again takes as long as a short run.
+        let merged = match rows.len() == self.plan.runs.len() {
+            true => Merged {
+                description: self.plan.description.clone(),
+                builds: vec![build(self.out).to_owned()],
+                rows,
+                missing: Vec::new(),
+                passed_over: done.elsewhere,
+            },
+            false => self.merged()?,
+        };
+        Ok((merged, places.len() - todo.len()))
     }
 
     /// Runs what is missing of the whole sweep, and gives all.
     fn complete(&self) -> Result<Complete, Exit> {
-        self.run_missing(&self.places()?)?;
-        let merged = self.merged()?;
+        let (merged, _) = self.run_missing(&self.places()?)?;
         let finished = sweep::finish(&self.folder, &merged)
             .and_then(|finished| {
                 folder::point_latest(&self.args.out, &self.folder).map(|()| finished)
@@ -277,8 +287,8 @@ impl<'a> Sweep<'a> {
             let note = "note: nothing varies (`-s n=4,8,16..=64` is an axis, `--seeds 20` so many runs of each point)";
             self.out.note(note);
         }
-        let reused = self.run_missing(&places)?;
-        self.conclude(&places, reused)
+        let (merged, reused) = self.run_missing(&places)?;
+        Ok(self.conclude(&places, merged, reused))
     }
 
     /// The places of the runs that are asked for.
@@ -351,23 +361,23 @@ impl<'a> Sweep<'a> {
         merged.ok_or_else(|| io_error(self.out, "the parts of the sweep have gone"))
     }
 
-    fn execute(&self, part: &mut ShardFile, todo: &[usize]) -> Result<(), Exit> {
+    fn execute(&self, part: &mut ShardFile, todo: &[usize]) -> Result<Vec<Row>, Exit> {
         interrupt::listen(false);
         let jobs = self.args.jobs.unwrap_or_else(|| {
             std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
         });
         let mut progress = Progress::new(todo.len(), self.args.json || self.out.is_quiet());
-        let (mut violations, mut done) = (0, 0);
+        let (mut violations, mut rows) = (0, Vec::new());
         let mut trouble = None;
         let mut take = |row: Row| {
             violations += usize::from(row.get("verdict").as_deref() != Some("pass"));
-            done += 1;
             progress.now(&format!("{violations} not passed"));
             progress.done();
             if let Err(conflict) = part.append(&row) {
                 trouble = Some(conflict);
                 return ControlFlow::Break(());
             }
+            rows.push(row);
             if interrupt::asked() {
                 return ControlFlow::Break(());
             }
@@ -392,11 +402,12 @@ impl<'a> Sweep<'a> {
         }
         if interrupt::asked() {
             self.out.complain(format_args!(
-                "interrupted: {done} of {} runs were done; the same command goes on",
+                "interrupted: {} of {} runs were done; the same command goes on",
+                rows.len(),
                 todo.len()
             ));
         }
-        Ok(())
+        Ok(rows)
     }
 
     /// For a report, which links points to runs. A sweep is whole without them.

@@ -28,6 +28,7 @@ mod order;
 mod playback;
 mod published;
 mod register;
+mod replications;
 mod rpc;
 mod runner;
 mod scale;

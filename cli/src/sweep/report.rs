@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use scenarios::sweep::Row;
+use scenarios::sweep::{Merged, Row};
 use viz::results::{ChartSpec, Results};
 
 use super::{Sweep, usage};
@@ -70,8 +70,7 @@ impl<'a> Sweep<'a> {
         )
     }
 
-    pub(super) fn conclude(&self, places: &[usize], reused: usize) -> Result<Exit, Exit> {
-        let merged = self.merged()?;
+    pub(super) fn conclude(&self, places: &[usize], merged: Merged, reused: usize) -> Exit {
         if self.is_whole() {
             let again = |row: &Row| self.again(row);
             let exit = finish(
@@ -85,7 +84,7 @@ impl<'a> Sweep<'a> {
             );
             self.keep_examples(&merged.rows);
             let drawn = self.args.plot.as_ref().map(|file| self.draw(file));
-            return Ok(exit.worst(drawn.unwrap_or(Exit::Held)));
+            return exit.worst(drawn.unwrap_or(Exit::Held));
         }
         let ids: BTreeSet<&str> = places
             .iter()
@@ -120,7 +119,7 @@ impl<'a> Sweep<'a> {
                 self.out.note(note);
             }
         }
-        Ok(table::worst(&rows))
+        table::worst(&rows)
     }
 
     /// Messages against the first axis; what else varies tells lines apart, as far as one parameter can.

@@ -14,9 +14,11 @@ mod parts;
 mod plan;
 mod playback;
 mod reach;
+mod replications;
 mod simulate;
 
 use std::collections::BTreeMap;
+use std::ops::DerefMut;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::Moment;
@@ -37,8 +39,9 @@ pub use over_time::TimeSeries;
 pub use parts::{PartRun, join};
 pub use plan::Split;
 pub use playback::{Change, Playback, StatusChange, playback};
+pub use replications::Replications;
 pub use simulate::Panicked;
-use simulate::{Simulated, simulate};
+use simulate::{Simulated, engine, simulate};
 
 /// Most events that are recorded where the scenario does not say `trace: Full`.
 const RECORDED_MAX: usize = 100_000;
@@ -209,6 +212,21 @@ pub fn live(
 }
 
 fn run_with(scenario: &Scenario, options: Options, sink: Option<&mut dyn Sink>) -> Run {
+    run_on(
+        engine(scenario, Latency::AsWritten),
+        scenario,
+        options,
+        sink,
+    )
+}
+
+/// An engine that is given, not lent, is dropped before the run is repeated for its reasons.
+fn run_on<'s>(
+    mut engine: impl DerefMut<Target = AnyEngine<'s>>,
+    scenario: &Scenario,
+    options: Options,
+    sink: Option<&'s mut dyn Sink>,
+) -> Run {
     let asked = match options.record_all {
         true => Level::Full,
         false => scenario.trace,
@@ -234,7 +252,8 @@ fn run_with(scenario: &Scenario, options: Options, sink: Option<&mut dyn Sink>) 
         outcome,
         reader,
         panicked,
-    } = simulate(scenario, recorded, Latency::AsWritten, activity, reader);
+    } = simulate(&mut engine, scenario, recorded, activity, reader);
+    drop(engine);
     let difference = options
         .twice
         .then(|| twice(scenario, level, &outcome))
@@ -444,7 +463,15 @@ fn steps(scenario: &Scenario, outcome: &Outcome, metrics: &Metrics) -> Option<u3
 
 /// Runs once more, and nobody looks at it while it goes on.
 fn again(scenario: &Scenario, recorded: Option<Recorded<'_>>, latency: Latency) -> Outcome {
-    simulate(scenario, recorded, latency, None, FigureReader::default()).outcome
+    let mut engine = engine(scenario, latency);
+    simulate(
+        &mut engine,
+        scenario,
+        recorded,
+        None,
+        FigureReader::default(),
+    )
+    .outcome
 }
 
 /// Runs again and looks for the first different event.

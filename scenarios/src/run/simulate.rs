@@ -4,7 +4,7 @@ use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use sim_core::kernel::property::{Finding, Moment};
-use sim_core::sim::{CurrentActivity, Outcome};
+use sim_core::sim::{AnyEngine, CurrentActivity, Outcome};
 
 use super::cluster::{Latency, Recorded, cluster, keys_of_seed, record};
 use super::over_time::FigureReader;
@@ -39,19 +39,23 @@ pub(super) struct Simulated {
     pub(super) panicked: Option<Panicked>,
 }
 
+/// A new engine, at the beginning of a run of the scenario.
+pub(super) fn engine<'s>(scenario: &Scenario, latency: Latency) -> Box<AnyEngine<'s>> {
+    let cluster = cluster(scenario, latency, keys_of_seed(scenario.seed));
+    scenario.protocol.stage(cluster)
+}
+
 /// Runs the scenario. The properties of its expectations are watched in their order; see [`super::cluster::judged`].
 /// `activity` shows what it is doing, and `reader` reads its figures.
-pub(super) fn simulate(
+pub(super) fn simulate<'s>(
+    sim: &mut AnyEngine<'s>,
     scenario: &Scenario,
-    recorded: Option<Recorded<'_>>,
-    latency: Latency,
+    recorded: Option<Recorded<'s>>,
     activity: Option<&CurrentActivity>,
     mut reader: FigureReader,
 ) -> Simulated {
-    let cluster = cluster(scenario, latency, keys_of_seed(scenario.seed));
-    let mut sim = scenario.protocol.stage(cluster);
     if let Some(recorded) = recorded {
-        record(&mut sim, scenario, recorded);
+        record(sim, scenario, recorded);
     }
     if let Some(activity) = activity {
         sim.show_on(activity.clone());
@@ -59,7 +63,7 @@ pub(super) fn simulate(
     // A panic of the protocol is a finding about the protocol. The simulator itself is in order: it was waiting
     // for a handler, and is asked only what had happened before.
     let run = AssertUnwindSafe(|| {
-        reader.follow(&mut sim);
+        reader.follow(sim);
         sim.run()
     });
     match catch_unwind(run) {

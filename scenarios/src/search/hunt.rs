@@ -13,7 +13,7 @@ use super::shrink::Progress;
 use crate::format::Scenario;
 use crate::pool::in_order;
 use crate::reader::resolved::Ron;
-use crate::run::{Options, Run, ms, run};
+use crate::run::{Replications, Run, ms};
 
 /// A search: a scenario, and what is varied.
 pub struct Hunt<'h> {
@@ -59,16 +59,16 @@ impl Hunt<'_> {
     ) -> u64 {
         let worker = || {
             // Without trouble that is drawn, only the seed is another each time.
-            let mut last: Option<Scenario> = None;
+            let mut last: Option<Replications> = None;
             move |turn: u64| {
                 progress().is_continue().then(|| {
                     let seed = runs.seed(turn);
                     let again = last.take().filter(|_| self.chaos.is_none());
-                    let again =
-                        again.and_then(|mut scenario| scenario.reseed(seed).then_some(scenario));
-                    let scenario = again.or_else(|| self.silent(seed))?;
-                    let tried = self.one(&scenario);
-                    last = Some(scenario);
+                    let again = again.and_then(|last| last.with_seed(seed));
+                    let mut replications =
+                        again.or_else(|| self.silent(seed).map(Replications::of))?;
+                    let tried = self.judge(seed, &replications.run());
+                    last = Some(replications);
                     Some(tried)
                 })
             }
@@ -85,16 +85,11 @@ impl Hunt<'_> {
         senseless
     }
 
-    fn one(&self, scenario: &Scenario) -> Tried {
-        let options = Options {
-            without_reasons: true,
-            ..Options::default()
-        };
-        let run = run(scenario, options);
+    fn judge(&self, seed: u64, run: &Run) -> Tried {
         let own = self.scenario.faults.len() - usize::from(self.scenario.chaos().is_some());
-        let mut tried = Tried::of(scenario.seed, own, &run);
+        let mut tried = Tried::of(seed, own, run);
         if let Some(chaos) = self.chaos {
-            if !chaos.is_bearable(&run) {
+            if !chaos.is_bearable(run) {
                 // These are mistakes however many have failed.
                 let always = |promise: &str| matches!(promise, "panic" | "determinism");
                 tried.failures.retain(|failure| always(&failure.promise));

@@ -64,7 +64,7 @@ pub fn finish(folder: &Path, merged: &Merged) -> io::Result<Finished> {
 /// The columns of all rows: those of the variants may differ in what they measure.
 fn columns(rows: &[Row]) -> Vec<&str> {
     let (mut params, mut others): (Vec<&str>, Vec<&str>) = (Vec::new(), Vec::new());
-    for alike in rows.chunk_by(|one, next| one.names().eq(next.names())) {
+    for alike in rows.chunk_by(Row::is_like) {
         let (its_params, its_others) = alike[0].sections();
         for (all, its) in [(&mut params, its_params), (&mut others, its_others)] {
             for name in its {
@@ -171,8 +171,8 @@ fn summary(rows: &[Row], columns: &[&str]) -> String {
             .map(|name| point.rows[0].get(name).unwrap_or_default())
             .chain(counts.map(|count| count.to_string()))
             .collect();
-        for metric in &metrics {
-            let Some(line) = figures(&point, metric) else {
+        for (metric, samples) in metrics.iter().zip(point.columns(&metrics)) {
+            let Some(line) = figures(&point, metric, samples) else {
                 continue;
             };
             table.push_str(&csv(here.iter().cloned().chain(line)));
@@ -182,12 +182,13 @@ fn summary(rows: &[Row], columns: &[&str]) -> String {
 }
 
 /// One line of `points.csv` from the metric on; `None` if no run has a number.
-fn figures(point: &Point<'_>, metric: &str) -> Option<Vec<String>> {
-    let samples = point.numbers(metric);
+fn figures(point: &Point<'_>, metric: &str, mut samples: Vec<f64>) -> Option<Vec<String>> {
     let mean = Mean::of(&samples)?;
+    // Once, not for each percentile.
+    samples.sort_by(f64::total_cmp);
     let (low, high) = mean.interval.unzip();
     let ranks = [0, 500, 900, 990, 1000].map(|thousandths| percentile(&samples, thousandths));
-    let theory = point.numbers(&format!("{THEORY}{metric}")).first().copied();
+    let theory = point.rows[0].number(&format!("{THEORY}{metric}"));
     let figures = [Some(mean.value), low, high, mean.deviation];
     let figures = figures.into_iter().chain(ranks).chain([theory]);
     let mut line = vec![metric.to_owned(), samples.len().to_string()];
@@ -197,13 +198,14 @@ fn figures(point: &Point<'_>, metric: &str) -> Option<Vec<String>> {
 
 /// A line of CSV (RFC 4180).
 fn csv(cells: impl Iterator<Item = impl AsRef<str>>) -> String {
-    let mut line = String::new();
+    let mut line = String::with_capacity(256);
     for cell in cells {
         let cell = cell.as_ref();
         match cell.contains([',', '"', '\n', '\r']) {
-            true => line.extend(["\"", &cell.replace('"', "\"\""), "\","]),
-            false => line.extend([cell, ","]),
+            true => line.extend(["\"", &cell.replace('"', "\"\""), "\""]),
+            false => line.push_str(cell),
         }
+        line.push(',');
     }
     line.pop();
     line.push('\n');

@@ -23,6 +23,7 @@ mod points;
 mod row;
 mod shard;
 mod shard_file;
+mod texts;
 mod theory;
 mod unmet;
 

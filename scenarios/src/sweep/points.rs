@@ -62,6 +62,17 @@ impl Point<'_> {
         Row::numbers(&self.rows, column)
     }
 
+    /// The same for several columns. It reads a few rows at a time, which stay in the processor's cache.
+    pub(super) fn columns(&self, names: &[&str]) -> Vec<Vec<f64>> {
+        let mut columns = vec![Vec::new(); names.len()];
+        for rows in self.rows.chunks(128) {
+            for (column, name) in columns.iter_mut().zip(names) {
+                column.extend(Row::numbers(rows, name));
+            }
+        }
+        columns
+    }
+
     /// What none of its runs has reached.
     #[must_use]
     pub fn unreached(&self) -> Vec<String> {
@@ -74,6 +85,9 @@ impl Point<'_> {
         };
         let mut goals = of(self.rows[0]);
         for row in &self.rows[1..] {
+            if goals.is_empty() {
+                break;
+            }
             let others = of(row);
             goals.retain(|goal| others.contains(goal));
         }

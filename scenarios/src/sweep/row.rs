@@ -2,11 +2,13 @@
 
 use std::borrow::Cow;
 use std::fmt;
+use std::sync::Arc;
 
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
 use super::plan::Planned;
+use super::texts::Texts;
 use crate::format::Scenario;
 use crate::json;
 use crate::metrics::{Figure, statistics};
@@ -33,10 +35,45 @@ const BUILD: &str = "build";
 /// A row: columns in order, each with its value as JSON.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Row {
-    /// Names and values, one behind the other: a text for each would take longer than a short run.
-    text: String,
-    /// Where each name begins, where its value begins, and where that ends.
-    cells: Vec<[usize; 3]>,
+    names: Arc<Texts>,
+    values: Texts,
+}
+
+/// A row while its columns are added.
+struct RowBuilder {
+    names: Texts,
+    values: Texts,
+}
+
+impl RowBuilder {
+    fn new() -> RowBuilder {
+        RowBuilder {
+            names: Texts::with_capacity(512),
+            values: Texts::with_capacity(224),
+        }
+    }
+
+    fn put(&mut self, name: &str, json: impl AsRef<str>) {
+        self.names.push(name);
+        self.values.push(json.as_ref());
+    }
+
+    fn number(&mut self, name: &str, number: impl fmt::Display) {
+        self.names.push(name);
+        self.values.push_number(number);
+    }
+
+    fn text(&mut self, name: &str, text: &str) {
+        self.names.push(name);
+        self.values.push_with(|json| quote(json, text));
+    }
+
+    fn build(self) -> Row {
+        Row {
+            names: Arc::new(self.names),
+            values: self.values,
+        }
+    }
 }
 
 impl Row {
@@ -49,16 +86,16 @@ impl Row {
         theory: &[(String, Option<f64>)],
     ) -> Row {
         let (_, variant) = scenario.name_and_variant();
-        let mut row = Row::new();
+        let mut row = RowBuilder::new();
         row.text("run", &planned.id);
-        row.put("point", planned.point.to_string());
-        row.put("replicate", planned.replicate.to_string());
-        row.put("seed", planned.seed.to_string());
+        row.number("point", planned.point);
+        row.number("replicate", planned.replicate);
+        row.number("seed", planned.seed);
         row.text("variant", variant.unwrap_or_default());
         row.text("protocol", &scenario.protocol_text);
-        let names: Vec<&str> = run.metrics.single().iter().map(|(name, _)| *name).collect();
+        let figures = run.metrics.single();
         for (name, value) in &scenario.params {
-            let clashes = names.contains(&name.as_str())
+            let clashes = figures.iter().any(|(figure, _)| figure == name)
                 || FIRST.contains(&name.as_str())
                 || [VERDICT, UNREACHED, VIOLATED, UNDECIDED].contains(&name.as_str())
                 || name.starts_with(THEORY)
@@ -75,7 +112,7 @@ impl Row {
         }
         // Where a file gives the graph, no parameter says how many nodes there are.
         if scenario.params.iter().all(|(name, _)| name != "n") {
-            row.put("n", scenario.nodes.to_string());
+            row.number("n", scenario.nodes);
         }
         let NotFine {
             unreached,
@@ -96,13 +133,12 @@ impl Row {
                 row.text(column, &names.join(AND));
             }
         }
-        for (name, figure) in run.metrics.single() {
-            let text = match figure {
-                None => "null".to_owned(),
-                Some(Figure::Whole(count)) => count.to_string(),
-                Some(ratio) => decimal(ratio.number()),
-            };
-            row.put(name, text);
+        for (name, figure) in figures {
+            match figure {
+                None => row.put(name, "null"),
+                Some(Figure::Whole(count)) => row.number(name, count),
+                Some(ratio) => row.put(name, decimal(ratio.number())),
+            }
         }
         for (name, times) in run.metrics.sampled() {
             for (statistic, value) in statistics(times) {
@@ -116,46 +152,33 @@ impl Row {
             let text = value.map_or("null".to_owned(), decimal);
             row.put(&format!("{THEORY}{metric}"), text);
         }
-        row
+        row.build()
     }
 
-    fn new() -> Row {
-        Row {
-            text: String::with_capacity(768),
-            cells: Vec::with_capacity(40),
+    /// Uses the names of the row before if they are the same; else leaves its own there, for the next.
+    pub(super) fn sharing(mut self, names: &mut Arc<Texts>) -> Row {
+        match self.names == *names {
+            true => self.names = Arc::clone(names),
+            false => *names = Arc::clone(&self.names),
         }
+        self
     }
 
-    fn put(&mut self, name: &str, json: impl AsRef<str>) {
-        let start = self.text.len();
-        self.text.push_str(name);
-        self.text.push_str(json.as_ref());
-        self.cells
-            .push([start, start + name.len(), self.text.len()]);
-    }
-
-    fn text(&mut self, name: &str, text: &str) {
-        let mut json = String::with_capacity(text.len() + 2);
-        quote(&mut json, text);
-        self.put(name, json);
-    }
-
-    /// The name of each column, and its value as JSON.
-    fn columns(&self) -> impl DoubleEndedIterator<Item = (&str, &str)> {
-        self.cells
-            .iter()
-            .map(|&[name, value, end]| (&self.text[name..value], &self.text[value..end]))
+    /// Do both have the same columns?
+    pub(super) fn is_like(&self, other: &Row) -> bool {
+        self.names == other.names
     }
 
     /// The names of its columns.
     pub(super) fn names(&self) -> impl DoubleEndedIterator<Item = &str> {
-        self.columns().map(|(name, _)| name)
+        self.names.iter()
     }
 
     /// Its values as texts; null is empty.
     pub(super) fn values(&self) -> impl Iterator<Item = Cow<'_, str>> {
-        self.columns()
-            .map(|(_, json)| unquoted(if json == "null" { "" } else { json }))
+        self.values
+            .iter()
+            .map(|json| unquoted(if json == "null" { "" } else { json }))
     }
 
     /// Reads a line of JSON. `None` if it is not one object of plain values with the columns that every row has.
@@ -165,8 +188,9 @@ impl Row {
         let row = json.deserialize_map(Columns).ok()?;
         json.end().ok()?;
         let is_row = row
-            .columns()
-            .all(|(_, value)| !value.starts_with(['{', '[']))
+            .values
+            .iter()
+            .all(|value| !value.starts_with(['{', '[']))
             && row.names().zip(FIRST).all(|(name, first)| name == first)
             && row.place(VERDICT).is_some_and(|place| place >= FIRST.len());
         is_row.then_some(row)
@@ -175,25 +199,18 @@ impl Row {
     /// As a line of JSON, without its end.
     #[must_use]
     pub fn line(&self) -> String {
-        let mut out = String::with_capacity(2 * self.text.len());
-        out.push('{');
-        for (place, (name, value)) in self.columns().enumerate() {
-            if place > 0 {
-                out.push(',');
-            }
-            quote(&mut out, name);
-            out.push(':');
-            out.push_str(value);
-        }
-        out.push('}');
-        out
+        object(self.names().zip(self.values.iter()))
     }
 
     /// As a line of a part, which says which build made it.
     pub(super) fn line_by(&self, build: &str) -> String {
-        let mut row = self.clone();
-        row.text(BUILD, build);
-        row.line()
+        let mut json = String::new();
+        quote(&mut json, build);
+        object(
+            self.names()
+                .zip(self.values.iter())
+                .chain([(BUILD, json.as_str())]),
+        )
     }
 
     /// Reads a line of a part: the row, and which build made it; "" if that is not said.
@@ -201,24 +218,21 @@ impl Row {
         let mut row = Row::parse(line)?;
         let has_build = row.names().next_back() == Some(BUILD);
         let build = has_build.then(|| row.get(BUILD)).flatten();
-        if let Some([start, ..]) = row.cells.pop_if(|_| has_build) {
-            row.text.truncate(start);
+        if has_build {
+            Arc::make_mut(&mut row.names).pop();
+            row.values.pop();
         }
         Some((row, build.unwrap_or_default()))
     }
 
     fn place(&self, name: &str) -> Option<usize> {
-        let is_it = |&[start, end, _]: &[usize; 3]| {
-            end - start == name.len() && self.text[start..end] == *name
-        };
-        self.cells.iter().position(is_it)
+        self.names().position(|known| known == name)
     }
 
     /// A value as JSON; `None` if it is absent or null.
     #[must_use]
     pub fn json(&self, name: &str) -> Option<&str> {
-        let [_, start, end] = self.cells[self.place(name)?];
-        let value = &self.text[start..end];
+        let value = self.values.at(self.place(name)?);
         (value != "null").then_some(value)
     }
 
@@ -234,16 +248,19 @@ impl Row {
         self.json(name)?.parse().ok()
     }
 
-    /// The numbers that these rows have in one column. Most often all have it in the same place, which is tried first.
+    /// The numbers that these rows have in one column.
     pub(super) fn numbers(rows: &[&Row], column: &str) -> Vec<f64> {
-        let usual = rows.first().and_then(|row| row.place(column));
-        let number = |row: &&Row| match usual.and_then(|place| row.cells.get(place)) {
-            Some(&[name, value, end]) if row.text[name..value] == *column => {
-                row.text[value..end].parse().ok()
+        let mut numbers = Vec::new();
+        for alike in rows.chunk_by(|one, next| one.is_like(next)) {
+            if let Some(place) = alike[0].place(column) {
+                numbers.extend(
+                    alike
+                        .iter()
+                        .filter_map(|row| row.values.at(place).parse::<f64>().ok()),
+                );
             }
-            _ => row.number(column),
-        };
-        rows.iter().filter_map(number).collect()
+        }
+        numbers
     }
 
     /// The id of the run.
@@ -257,16 +274,16 @@ impl Row {
         if self.names().eq(columns.iter().copied()) {
             return Cow::Borrowed(self);
         }
-        let mut row = Row::new();
+        let mut row = RowBuilder::new();
         for name in columns {
             row.put(name, self.json(name).unwrap_or("null"));
         }
-        Cow::Owned(row)
+        Cow::Owned(row.build())
     }
 
     /// The names of the parameters' columns, and those of all others behind them.
     pub(super) fn sections(&self) -> (Vec<&str>, Vec<&str>) {
-        let verdict = self.place(VERDICT).unwrap_or(self.cells.len());
+        let verdict = self.place(VERDICT).expect("every row has a verdict");
         let params = self.names().take(verdict).skip(FIRST.len());
         (params.collect(), self.names().skip(verdict).collect())
     }
@@ -283,6 +300,19 @@ impl Row {
     }
 }
 
+/// An object of JSON with these names, and values that are JSON already.
+fn object<'c>(columns: impl Iterator<Item = (&'c str, &'c str)>) -> String {
+    let mut json = String::with_capacity(1000);
+    columns.for_each(|(name, value)| {
+        json.push(if json.is_empty() { '{' } else { ',' });
+        quote(&mut json, name);
+        json.push(':');
+        json.push_str(value);
+    });
+    json.push('}');
+    json
+}
+
 /// Appends a text as JSON.
 fn quote(json: &mut String, text: &str) {
     match text
@@ -290,7 +320,11 @@ fn quote(json: &mut String, text: &str) {
         .any(|byte| matches!(byte, ..b' ' | b'"' | b'\\'))
     {
         true => json.push_str(&serde_json::Value::from(text).to_string()),
-        false => json.extend(["\"", text, "\""]),
+        false => {
+            json.push('"');
+            json.push_str(text);
+            json.push('"');
+        }
     }
 }
 
@@ -384,10 +418,10 @@ impl<'d> Visitor<'d> for Columns {
     }
 
     fn visit_map<A: MapAccess<'d>>(self, mut map: A) -> Result<Row, A::Error> {
-        let mut row = Row::new();
+        let mut row = RowBuilder::new();
         while let Some((name, value)) = map.next_entry::<&RawValue, &RawValue>()? {
             row.put(&unquoted(name.get()), value.get());
         }
-        Ok(row)
+        Ok(row.build())
     }
 }

@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -91,11 +92,11 @@ pub fn read(name: &str, bytes: &[u8]) -> Result<Option<Contents>, Conflict> {
         ids,
     } = header;
     let known: BTreeSet<&str> = ids.iter().map(String::as_str).collect();
-    let mut rows = Vec::new();
+    let (mut rows, mut names) = (Vec::new(), Arc::default());
     for (number, line) in lines.enumerate() {
         let row = Row::parse_with_build(line).filter(|(row, _)| known.contains(row.id().as_str()));
-        if let Some(row) = row {
-            rows.push(row);
+        if let Some((row, by)) = row {
+            rows.push((row.sharing(&mut names), by));
         } else if let Ok(successor) = serde_json::from_str::<Successor>(line) {
             build = successor.build;
         } else {
@@ -202,7 +203,7 @@ impl ShardFile {
     /// # Errors
     /// If it cannot be written.
     pub fn append(&mut self, row: &Row) -> Result<(), Conflict> {
-        self.line(&row.line_by(&self.build))?;
+        self.line(row.line_by(&self.build))?;
         self.unsynced += 1;
         self.appended = self.appended.saturating_add(1);
         if self.unsynced >= BATCH.max(self.appended / 16) {
@@ -215,11 +216,12 @@ impl ShardFile {
     fn head(&mut self, head: &impl Serialize) -> Result<(), Conflict> {
         let text = serde_json::to_string(head);
         let text = text.map_err(|error| Conflict::Io(format!("{}: {error}", self.path.display())));
-        self.line(&text?)
+        self.line(text?)
     }
 
-    fn line(&mut self, text: &str) -> Result<(), Conflict> {
-        let written = self.file.write_all(format!("{text}\n").as_bytes());
+    fn line(&mut self, mut text: String) -> Result<(), Conflict> {
+        text.push('\n');
+        let written = self.file.write_all(text.as_bytes());
         written.map_err(|error| Conflict::Io(format!("{}: {error}", self.path.display())))
     }
 
