@@ -8,6 +8,8 @@ use std::os::unix::fs::FileExt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::Duration;
 
 use redb::backends::FileBackend;
 use redb::{Builder, Database, StorageBackend};
@@ -90,12 +92,21 @@ fn builder() -> Builder {
 }
 
 /// Before the first look: what another program is changing cannot be judged.
+///
+/// It waits half a second at most: a child process that is just starting still holds the locks of files that its parent has closed.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "a store is opened before the loop begins"
+)]
 fn lock(file: &File) -> Within<()> {
-    match file.try_lock() {
-        Ok(()) => Ok(()),
-        Err(TryLockError::WouldBlock) => Err(Failure::InUse),
-        Err(TryLockError::Error(error)) => Err(Failure::Io(error)),
+    for _ in 0..50 {
+        match file.try_lock() {
+            Ok(()) => return Ok(()),
+            Err(TryLockError::WouldBlock) => thread::sleep(Duration::from_millis(10)),
+            Err(TryLockError::Error(error)) => return Err(Failure::Io(error)),
+        }
     }
+    Err(Failure::InUse)
 }
 
 /// What the database has no checksum of, and would panic about: the first bytes of the file, and its length.

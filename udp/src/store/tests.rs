@@ -212,6 +212,24 @@ fn child_that_is_killed() {
     }
 }
 
+#[test]
+fn a_child_process_that_is_starting_does_not_keep_the_store_locked() {
+    let (_folder, path) = nowhere();
+    fs::write(&path, [7; 8192]).unwrap();
+    std::thread::scope(|scope| {
+        let starter = scope.spawn(|| {
+            for _ in 0..20 {
+                let mut child = Command::new(std::env::current_exe().unwrap());
+                child.arg("--list").output().unwrap();
+            }
+        });
+        while !starter.is_finished() {
+            let error = open(&path, Opening::Existing).err();
+            assert!(!matches!(error, Some(StoreError::InUse { .. })));
+        }
+    });
+}
+
 /// What was committed is there after SIGKILL, and a transaction is there as a whole or not at all.
 #[test]
 fn a_killed_process_has_what_it_committed() {
