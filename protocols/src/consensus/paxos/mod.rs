@@ -6,7 +6,8 @@
 //! Where it fails: without a majority nobody decides. Proposers that outbid each other at once may do so for ever, so who is
 //! overtaken waits for a time that is drawn and grows. An acceptor that forgets its votes breaks agreement.
 //! Who neither proposes nor votes waits to be told: if whoever tells the decision crashes meanwhile, it may never hear of it. So all
-//! correct processes decide if all of them propose, as the book has it.
+//! correct processes decide if all of them propose, as the book has it. A process that restarts before it has voted has forgotten its
+//! proposal, and has to propose again.
 //!
 //! | file | what |
 //! | --- | --- |
