@@ -108,7 +108,9 @@ pub fn of_each(files: &[Shipped], most: usize) -> BTreeMap<&'static str, Vec<&Sh
 fn passes(words: &[&str]) -> Result<(), Came> {
     let mut came = run(words);
     for _ in 0..2 {
-        if !matches!(came.code, Some(1 | 3)) {
+        // Another test may take a port after it was chosen for a process, and before that process binds it.
+        let lost_a_port = came.err.contains("the address is in use");
+        if !matches!(came.code, Some(1 | 3)) && !lost_a_port {
             break;
         }
         came = run(words);
