@@ -51,6 +51,7 @@ mod write;
 
 use std::fmt;
 use std::process::exit;
+use std::thread;
 
 use args::{Cli, Command};
 use clap::{CommandFactory, Parser};
@@ -111,6 +112,18 @@ pub fn in_ron(value: &impl serde::Serialize, f: &mut fmt::Formatter<'_>) -> fmt:
 
 /// The whole command for the protocols of `registry`: it reads the arguments of the program, and ends it with an exit code.
 pub fn main(registry: &Registry) -> ! {
+    if cfg!(windows) {
+        // The main thread has 1 MiB of stack on Windows, and 8 MiB on Linux and macOS.
+        thread::scope(|scope| {
+            let builder = thread::Builder::new().stack_size(8 << 20);
+            // If no thread can be started, the main thread runs the command.
+            let _ = builder.spawn_scoped(scope, || parse_and_run(registry));
+        });
+    }
+    parse_and_run(registry)
+}
+
+fn parse_and_run(registry: &Registry) -> ! {
     let cli = Cli::try_parse().unwrap_or_else(|error| args::refuse(error));
     let out = Out::new(cli.color, cli.quiet);
     let code = panics::guarded(out, || command(out, registry, &cli.command));

@@ -33,11 +33,13 @@ impl Out {
     /// Decides once what the whole program does.
     pub fn new(colour: Colour, quiet: bool) -> Out {
         let set = |name| std::env::var_os(name).is_some_and(|value| !value.is_empty());
+        // A Windows console interprets escape sequences only after they have been enabled.
+        let supports_ansi = anstyle_query::windows::enable_ansi_colors().unwrap_or(true);
         let wanted = |terminal: bool| match colour {
             Colour::Always => true,
             Colour::Never => false,
             Colour::Auto if set("NO_COLOR") => false,
-            Colour::Auto => terminal || set("CLICOLOR_FORCE"),
+            Colour::Auto => (terminal && supports_ansi) || set("CLICOLOR_FORCE"),
         };
         Out {
             colour: wanted(io::stdout().is_terminal()),
@@ -66,8 +68,7 @@ impl Out {
 
     /// How many columns the terminal has, if standard output is one.
     pub fn width(self) -> Option<u16> {
-        let size = rustix::termios::tcgetwinsize(io::stdout()).ok()?;
-        (size.ws_col > 0).then_some(size.ws_col)
+        terminal_size::terminal_size_of(io::stdout()).map(|(width, _)| width.0)
     }
 
     /// `text` in a style, where standard output has colours.

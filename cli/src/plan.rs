@@ -275,11 +275,18 @@ pub fn command(words: &[String]) -> String {
     words.join(" ")
 }
 
-/// A word as a shell reads it back.
+/// Quotes a word for a POSIX shell, or for PowerShell on Windows.
 pub fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./=:,+@%".contains(c);
+    let symbols = if cfg!(windows) {
+        r"-_./=:+%\"
+    } else {
+        "-_./=:,+@%"
+    };
+    let plain = |c: char| c.is_ascii_alphanumeric() || symbols.contains(c);
     if !word.is_empty() && word.chars().all(plain) {
         word.to_owned()
+    } else if cfg!(windows) {
+        format!("'{}'", word.replace('\'', "''"))
     } else {
         format!("'{}'", word.replace('\'', r"'\''"))
     }

@@ -133,7 +133,7 @@ fn is_png(path: &Path) -> bool {
 pub fn read(out: Out, folders: &[PathBuf], runs: &Path) -> Result<Vec<Results>, ResultsError> {
     let one = |folder: &PathBuf| {
         let results = if folder.as_os_str() == "latest" {
-            Results::read(&runs.join("latest"))
+            Results::read(&scenarios::folder::latest(runs))
         } else {
             Results::read(folder)
         }?;

@@ -64,7 +64,7 @@ pub fn report(out: Out, registry: &Registry, args: &ReportArgs) -> Exit {
     };
     let beside = args.output.with_file_name(PAGES);
     let folders = args.results.iter().map(|folder| match folder.to_str() {
-        Some("latest") => args.runs.join("latest"),
+        Some("latest") => scenarios::folder::latest(&args.runs),
         _ => folder.clone(),
     });
     let examples = folders.zip(&results).map(|(folder, results)| Examples {

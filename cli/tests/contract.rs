@@ -4,7 +4,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
-use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -197,8 +196,11 @@ fn long_run(folder: &Path) -> Child {
 
 /// Nobody is there to press Ctrl-C a second time.
 #[test]
+#[cfg(unix)]
 #[expect(clippy::disallowed_methods, reason = "another process is waited for")]
 fn one_interrupt_ends_a_run_that_nobody_looks_at() {
+    use rustix::process::{Pid, Signal, kill_process};
+
     let folder = TempDir::new().expect("a folder");
     let run = long_run(folder.path());
     while !folder.path().join("eager").exists() {
@@ -231,7 +233,7 @@ fn several_processes_do_the_same_run_in_the_same_folder() {
         let output = run.wait_with_output().expect("it ends");
         assert_eq!(output.status.code(), Some(0), "{output:?}");
     }
-    let latest = fs::canonicalize(folder.path().join("latest")).expect("there is one");
+    let latest = scenarios::folder::latest(folder.path());
     let files = fs::read_dir(&latest).expect("a folder");
     let names = files.map(|file| file.expect("a file").file_name().into_string());
     let mut names: Vec<String> = names.map(|name| name.expect("a plain name")).collect();

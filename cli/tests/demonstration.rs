@@ -1,8 +1,13 @@
 //! What the guide shows of real sockets, done as it stands there.
 
+// The demonstration ends with Ctrl-C, which a test can send only on Unix.
+#![cfg(unix)]
+
+mod common;
+
 use std::fs;
 use std::net::UdpSocket;
-use std::os::unix::fs::{PermissionsExt, symlink};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
@@ -16,14 +21,14 @@ fn root() -> PathBuf {
 }
 
 fn page() -> String {
-    fs::read_to_string(root().join("docs/real-sockets.md")).expect("it is there")
+    let page = fs::read_to_string(root().join("docs/real-sockets.md"));
+    page.expect("it is there").replace("\r\n", "\n")
 }
 
 /// A folder of its own, in which the library is `scenarios/`.
 fn folder() -> TempDir {
     let folder = TempDir::new().expect("a folder");
-    let library = fs::canonicalize(root().join("scenarios")).expect("it is there");
-    symlink(library, folder.path().join("scenarios")).expect("a link");
+    common::add_library(folder.path());
     folder
 }
 

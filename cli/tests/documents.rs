@@ -1,7 +1,8 @@
 //! The commands and screens of the documents, run as they stand there, and the links between documents.
 
+mod common;
+
 use std::fs;
-use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
@@ -9,7 +10,13 @@ use trycmd::TestCases;
 
 fn root() -> PathBuf {
     let above = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    fs::canonicalize(above).expect("the repository is above the crate")
+    dunce::canonicalize(above).expect("the repository is above the crate")
+}
+
+/// Reads a page, with LF line endings.
+fn read(page: &Path) -> String {
+    let text = fs::read_to_string(page).expect("a page");
+    text.replace("\r\n", "\n")
 }
 
 /// The pages of a folder of the repository.
@@ -23,7 +30,7 @@ fn pages(folder: &str) -> Vec<PathBuf> {
     pages
 }
 
-/// Links to the README and the guide. Beside each is the folder in which trycmd runs its commands: the library is there, as at
+/// Copies of the README and the guide. Beside each is the folder in which trycmd runs its commands: the library is there, as at
 /// the top of the repository, and nothing that another page has made.
 fn guide(folder: &Path) -> Vec<PathBuf> {
     let root = root();
@@ -32,10 +39,10 @@ fn guide(folder: &Path) -> Vec<PathBuf> {
     guide.extend(pages("docs"));
     for page in &mut guide {
         let place = folder.join(page.strip_prefix(&root).expect("it is in the repository"));
-        symlink(&*page, &place).expect("a link");
+        fs::write(&place, read(page)).expect("a copy");
         let own = place.with_extension("in");
         fs::create_dir(&own).expect("a new folder");
-        symlink(root.join("scenarios"), own.join("scenarios")).expect("a link");
+        common::add_library(&own);
         *page = place;
     }
     guide
@@ -58,10 +65,14 @@ fn run(pages: &[PathBuf], others: &[&str]) {
 #[test]
 fn documented_commands_do_what_the_documents_say() {
     let folder = TempDir::new().expect("a folder");
-    run(
-        &guide(folder.path()),
-        &["tests/commands/*.md", "tests/commands/*.toml"],
-    );
+    let guide = guide(folder.path());
+    run(&guide, &["tests/commands/*.md", "tests/commands/*.toml"]);
+    if std::env::var_os("TRYCMD").is_some_and(|mode| mode == "overwrite") {
+        for copy in &guide {
+            let page = copy.strip_prefix(folder.path()).expect("it is a copy");
+            fs::copy(copy, root().join(page)).expect("the page can be updated");
+        }
+    }
 }
 
 /// Those that take long are fenced as `console,ignore`.
@@ -71,11 +82,10 @@ fn heavy_commands_do_what_the_documents_say() {
     let folder = TempDir::new().expect("a folder");
     let guide = guide(folder.path());
     for page in &guide {
-        let text = fs::read_to_string(page).expect("a page");
+        let text = read(page);
         let heavy = text
             .replace("```console\n", "```text\n")
             .replace("```console,ignore\n", "```console\n");
-        fs::remove_file(page).expect("it was a link");
         fs::write(page, heavy).expect("it can be written");
     }
     run(&guide, &[]);
@@ -83,7 +93,7 @@ fn heavy_commands_do_what_the_documents_say() {
 
 /// A page without its code.
 fn prose(page: &Path) -> String {
-    let text = fs::read_to_string(page).expect("a page");
+    let text = read(page);
     text.split("\n```").step_by(2).collect()
 }
 

@@ -263,7 +263,11 @@ fn drawn_by_mermaid(at: &Path, script: &Path, diagram: &str) {
         "--dump-dom",
     ];
     // A browser refuses to run as root with its protection.
-    if rustix::process::geteuid().is_root() {
+    #[cfg(unix)]
+    let is_root = rustix::process::geteuid().is_root();
+    #[cfg(not(unix))]
+    let is_root = false;
+    if is_root {
         arguments.push("--no-sandbox");
     }
     let output = Command::new("chromium")

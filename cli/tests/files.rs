@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use scenarios::folder::latest;
 use tempfile::TempDir;
 
 /// What the command prints in this folder, and its exit code.
@@ -75,7 +76,7 @@ fn a_sweep_does_its_runs_again_when_a_file_has_changed() {
         )
     };
     let rows = || {
-        let found = fs::read_to_string(folder.path().join("runs/latest/runs.csv"));
+        let found = fs::read_to_string(latest(&folder.path().join("runs")).join("runs.csv"));
         found.expect("a sweep leaves its rows")
     };
     sweep();
@@ -102,5 +103,84 @@ fn a_copy_of_a_scenario_is_whole_or_not_there() {
     for name in ["one", "two"] {
         let (text, exit) = copy(name);
         assert_eq!(exit, Some(0), "{text}");
+    }
+}
+
+/// On Windows, `runs/latest` is a file that holds a path instead of a symbolic link.
+#[test]
+fn commands_follow_a_latest_pointer_file() {
+    let folder = TempDir::new().expect("a directory");
+    let runs = folder.path().join("runs");
+    let succeeds = |command: &str| {
+        let words: Vec<&str> = command.split(' ').collect();
+        let (text, code) = stormglass(folder.path(), &words);
+        assert_eq!(code, Some(0), "{command}: {text}");
+    };
+    let cases: [(&str, &[&str]); 3] = [
+        (
+            "run eager",
+            &[
+                "show",
+                "trace",
+                "explain latest",
+                "view",
+                "bundle",
+                "export --to csv",
+            ],
+        ),
+        (
+            "sweep eager-messages -s n=4,8 --seeds 2",
+            &["plot latest", "report latest"],
+        ),
+        ("udp run eager", &["replay"]),
+    ];
+    for (producer, consumers) in cases {
+        succeeds(producer);
+        if let Ok(target) = fs::read_link(runs.join("latest")) {
+            fs::remove_file(runs.join("latest")).expect("it is a link");
+            let pointer = format!("stormglass run: {}\n", target.display());
+            fs::write(runs.join("latest"), pointer).expect("a file");
+        }
+        consumers.iter().copied().for_each(succeeds);
+    }
+}
+
+#[test]
+fn crlf_line_endings_give_the_same_results() {
+    let results = |newline: &str| {
+        let folder = TempDir::new().expect("a directory");
+        let library = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
+        for topic in ["links", "overlays"] {
+            for entry in fs::read_dir(library.join(topic)).expect("a directory") {
+                let entry = entry.expect("an entry");
+                let Ok(text) = fs::read_to_string(entry.path()) else {
+                    continue;
+                };
+                let text = text.replace("\r\n", "\n").replace('\n', newline);
+                fs::write(folder.path().join(entry.file_name()), text).expect("a file");
+            }
+        }
+        // These scenarios read data files, whose content is part of a run's id.
+        let scenarios = ["train.ron", "roads.ron", "regions.ron", "graph-file.ron"];
+        let words = [&["run", "--all-variants"][..], &scenarios].concat();
+        let (text, code) = stormglass(folder.path(), &words);
+        assert_eq!(code, Some(0), "{text}");
+        fs::read_to_string(folder.path().join("runs/index.jsonl")).expect("an index")
+    };
+    assert_eq!(results("\r\n"), results("\n"));
+}
+
+#[test]
+fn a_name_that_windows_reserves_is_rejected_everywhere() {
+    let folder = TempDir::new().expect("a directory");
+    let commands: [&[&str]; 3] = [
+        &["run", "eager", "--set", r#"name="aux""#],
+        &["run", "eager", "--set", r#"name="draft.""#],
+        &["new", "scenario", "nul", "--from", "eager"],
+    ];
+    for words in commands {
+        let (text, code) = stormglass(folder.path(), words);
+        assert_eq!(code, Some(2), "{text}");
+        assert!(text.contains("Windows does not allow"), "{text}");
     }
 }

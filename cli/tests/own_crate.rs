@@ -7,7 +7,7 @@ use std::process::Command;
 use tempfile::TempDir;
 
 fn root() -> PathBuf {
-    fs::canonicalize(Path::new(env!("CARGO_MANIFEST_DIR")).join(".."))
+    dunce::canonicalize(Path::new(env!("CARGO_MANIFEST_DIR")).join(".."))
         .expect("the repository is above the crate")
 }
 

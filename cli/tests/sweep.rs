@@ -1,7 +1,5 @@
 //! A sweep that is killed with SIGKILL, and goes on: the bytes are those of one that was left in peace.
 
-#![cfg(unix)]
-
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -244,6 +242,7 @@ fn the_list_is_the_order_of_the_table_and_one_run_can_be_run_alone() {
 
 /// What was found before a change of the protocol is not told as what is found after it.
 #[test]
+#[cfg(target_os = "linux")] // appends to the executable, which would break its signature on macOS
 fn another_build_runs_again_what_was_done() {
     let (whole, parts) = (
         TempDir::new().expect("a folder"),

@@ -109,7 +109,7 @@ impl Deployment<'_> {
     pub fn run(
         self,
         listener: &mut dyn Listener,
-        begin: impl FnOnce() -> Result<Start, Failure>,
+        begin: impl FnOnce(&Bound) -> Result<Start, Failure>,
     ) -> Result<DeploymentOutcome, Failure> {
         let nodes: Vec<NodeId> = self.here.iter().copied().collect();
         let identity = Identity {
@@ -129,7 +129,7 @@ impl Deployment<'_> {
             since,
             spent,
             lost,
-        } = begin()?;
+        } = begin(&bound)?;
         if let Some(node) = lost {
             store.lose(node)?;
         }

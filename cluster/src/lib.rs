@@ -4,8 +4,8 @@
 //! that finds its database. Whoever has a cluster on several hosts runs a [`Deployment`] on each, and gives their recordings to
 //! [`gather`].
 //!
-//! Who starts the processes of a run says with which command; the program behind it hands its standard streams to
-//! [`obey`].
+//! The caller of [`RealRun::in_processes`] supplies the command that starts a child process. That
+//! program must call [`run_child`].
 
 #![forbid(unsafe_code)]
 
@@ -20,8 +20,8 @@ mod talk;
 
 pub use deployment::{Deployment, DeploymentOutcome, Start};
 pub use keys::{KeysError, NodeKeys, keys_of_files, keys_of_recording};
-pub use member::{kill_oneself, obey};
-pub use processes::{Member, NODES_MAX};
+pub use member::run_child;
+pub use processes::NODES_MAX;
 pub use recordings::{RecordingFile, gather, mixed, read_all};
 pub use run::{RealOutcome, RealRun, addresses, fresh_folder, group_of};
 pub use supervisor::{Stop, Supervisor};

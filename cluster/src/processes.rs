@@ -1,34 +1,32 @@
 //! Every node a process of its own: a crash is a SIGKILL in the middle of what it does, and a recovery is a new process
 //! that finds its database. Nobody knows how the whole stands but this parent, which hears from all of them.
+//!
+//! Each child binds its own port and reports it, so no port is ever chosen before it is bound. A
+//! restarted node gets a new port. It starts only after every running node has acknowledged the new
+//! address, so that responses to its first messages are not lost.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::io::{self, BufReader};
 use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
-use scenarios::folder::at;
 use scenarios::run::{Panicked, keys_of_seed};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::Moment;
 use udp::clock::Clock;
 use udp::counts::Counts;
 use udp::drive::Failure;
-use udp::peers::{Peer, Peers};
 
 use crate::recordings::{gather, read_all};
 use crate::run::{RealOutcome, RealRun};
-use crate::talk::{FromNode, ToNode, hear, say};
+use crate::talk::{ChildConfig, FromNode, ToNode, hear, say};
 
 /// No run starts more processes.
 pub const NODES_MAX: u32 = 200;
-/// The file that says who is where.
-const PEERS: &str = "peers.ron";
 /// How long the nodes have between the word and time zero.
 const LEAD: Duration = Duration::from_millis(30);
 /// How often the parent looks around.
@@ -55,6 +53,8 @@ struct Node {
     heard: u64,
     spent: BTreeSet<u32>,
     counts: Option<Counts>,
+    /// Latest version of the address table that the node has acknowledged.
+    acked_version: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,39 +65,33 @@ enum State {
     Down(Option<(u64, bool)>),
     /// Its next life was started, perhaps with an empty disk, and has not said that it is ready.
     Returning(bool),
+    /// Restarted and bound; waiting until the running nodes acknowledge this address table version.
+    Announced {
+        version: u64,
+        disk_lost: bool,
+    },
     Over,
 }
 
-/// A process that is about to be started: one node of the run, in one of its lives.
-pub struct Member {
-    /// Which node.
-    pub id: NodeId,
-    /// This is its first life: there is no database yet.
-    pub is_fresh: bool,
-    /// The file that says who is where; see [`Peers::read`].
-    pub peers: PathBuf,
-    /// The database of the node.
-    pub state: PathBuf,
-    /// The run folder.
-    pub folder: PathBuf,
-}
-
 impl RealRun<'_> {
-    /// Runs each node in a process of its own. `command` starts one, which calls [`obey`](crate::obey). A crash is a SIGKILL, a recovery
+    /// Runs each node in a process of its own. `command` starts one, which calls [`run_child`](crate::run_child). A crash is a SIGKILL, a recovery
     /// another process with the same database. In the end their recordings are put together.
     ///
     /// # Errors
     /// If a process cannot be started, or ends unasked.
     pub fn in_processes(
         &self,
-        command: &dyn Fn(&Member) -> io::Result<Command>,
+        command: &dyn Fn() -> io::Result<Command>,
     ) -> Result<RealOutcome, Failure> {
-        let peers = self.folder.join(PEERS);
-        fs::write(&peers, peers_text(self)?).map_err(|error| at(&peers, &error))?;
         let (said, hearing) = channel();
         let mut cluster = Cluster {
             real: self,
             command,
+            // A random name separates concurrent runs.
+            name: format!("run-{:016x}", udp::entropy()?),
+            addresses: self.addresses.clone(),
+            version: 0,
+            is_draining: false,
             nodes: Vec::new(),
             said,
             hearing,
@@ -130,23 +124,15 @@ impl RealRun<'_> {
     }
 }
 
-/// Who is where, as the processes read it.
-fn peers_text(real: &RealRun<'_>) -> Result<String, Failure> {
-    let peer = |(id, address): (u32, &SocketAddr)| Peer {
-        id: NodeId(id),
-        address: *address,
-        key: None,
-    };
-    let peers: Vec<Peer> = (0..).zip(&real.addresses).map(peer).collect();
-    // Runs at the same time do not hear each other.
-    let cluster = format!("run-{:016x}", udp::entropy()?);
-    let peers = Peers::new(&cluster, real.group, &peers);
-    Ok(peers.map_err(io::Error::other)?.to_string())
-}
-
 struct Cluster<'a> {
     real: &'a RealRun<'a>,
-    command: &'a dyn Fn(&Member) -> io::Result<Command>,
+    command: &'a dyn Fn() -> io::Result<Command>,
+    name: String,
+    /// The address that each node last reported, and the version of this table.
+    addresses: Vec<SocketAddr>,
+    version: u64,
+    /// Whether a graceful shutdown has started.
+    is_draining: bool,
     nodes: Vec<Node>,
     said: Sender<(NodeId, u32, FromNode)>,
     hearing: Receiver<(NodeId, u32, FromNode)>,
@@ -172,6 +158,7 @@ impl Cluster<'_> {
                 heard: 0,
                 spent: BTreeSet::new(),
                 counts: None,
+                acked_version: 0,
             });
         }
         self.all_ready()?;
@@ -179,7 +166,7 @@ impl Cluster<'_> {
         for place in 0..self.nodes.len() {
             self.begin(place, 0, false)?;
         }
-        let (mut ended, mut drained) = (false, false);
+        let mut ended = false;
         loop {
             match self.hearing.recv_timeout(LOOK) {
                 Ok((id, life, says)) => self.hear(id, life, says)?,
@@ -187,6 +174,7 @@ impl Cluster<'_> {
                 Err(RecvTimeoutError::Disconnected) => return Ok(()),
             }
             self.bring_back()?;
+            self.begin_announced()?;
             if self
                 .nodes
                 .iter()
@@ -196,9 +184,9 @@ impl Cluster<'_> {
             }
             let quiet_since = self.quiet_since();
             let asked = self.real.stop.load(Ordering::Relaxed);
-            if asked && !drained {
-                drained = true;
-                for node in &mut self.nodes {
+            if asked && !self.is_draining {
+                self.is_draining = true;
+                for node in self.nodes.iter_mut().filter(|node| node.state == State::Up) {
                     let _ = say(&mut node.told, &ToNode::Drain);
                 }
             }
@@ -228,17 +216,21 @@ impl Cluster<'_> {
 
     /// Starts the process of a node. It waits for the word.
     fn spawn(&self, id: NodeId, life: u32) -> Result<(Child, ChildStdin), Failure> {
-        let folder = self.real.folder;
-        let mut command = (self.command)(&Member {
-            id,
-            is_fresh: life == 0,
-            peers: folder.join(PEERS),
-            state: folder.join(format!("{id}.redb")),
-            folder: folder.to_owned(),
-        })?;
+        let mut command = (self.command)()?;
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut process = command.spawn()?;
-        let told = process.stdin.take().expect("it is piped");
+        let mut told = process.stdin.take().expect("it is piped");
+        let config = ChildConfig {
+            id,
+            is_fresh: life == 0,
+            cluster: self.name.clone(),
+            addresses: self.real.addresses.clone(),
+            group: self.real.group,
+            own_network: self.real.own_network,
+            drain: self.real.drain,
+        };
+        // If the child has already exited, the thread below reports that.
+        let _ = say(&mut told, &config);
         let mut heard = BufReader::new(process.stdout.take().expect("it is piped"));
         let said = self.said.clone();
         thread::spawn(move || {
@@ -257,7 +249,10 @@ impl Cluster<'_> {
         let mut waiting = self.nodes.len();
         while waiting > 0 {
             match self.hearing.recv_timeout(Duration::from_secs(20)) {
-                Ok((_, _, FromNode::Ready)) => waiting -= 1,
+                Ok((id, _, FromNode::Ready(address))) => {
+                    self.addresses[id.index()] = address;
+                    waiting -= 1;
+                }
                 Ok((id, life, says)) => self.hear(id, life, says)?,
                 Err(_) => return Err(io::Error::other("a node did not start in time").into()),
             }
@@ -269,6 +264,7 @@ impl Cluster<'_> {
         let epoch = self.clock.epoch();
         let node = &mut self.nodes[place];
         node.state = State::Up;
+        node.acked_version = self.version;
         let spent = node.spent.clone();
         say(
             &mut node.told,
@@ -277,8 +273,40 @@ impl Cluster<'_> {
                 since,
                 spent,
                 disk_lost,
+                addresses: self.addresses.clone(),
             },
         )?;
+        if self.is_draining {
+            let _ = say(&mut node.told, &ToNode::Drain);
+        }
+        Ok(())
+    }
+
+    /// Records the address of a restarted node and sends the new table to the running nodes.
+    fn announce(&mut self, id: NodeId, address: SocketAddr) {
+        self.addresses[id.index()] = address;
+        self.version += 1;
+        let table = ToNode::Addresses {
+            version: self.version,
+            addresses: self.addresses.clone(),
+        };
+        for node in self.nodes.iter_mut().filter(|node| node.state == State::Up) {
+            // A node that has just exited leaves the `Up` state and need not acknowledge.
+            let _ = say(&mut node.told, &table);
+        }
+    }
+
+    /// Starts each restarted node whose address all running nodes have acknowledged.
+    fn begin_announced(&mut self) -> Result<(), Failure> {
+        for index in 0..self.nodes.len() {
+            let State::Announced { version, disk_lost } = self.nodes[index].state else {
+                continue;
+            };
+            let mut running = self.nodes.iter().filter(|node| node.state == State::Up);
+            if running.all(|node| node.acked_version >= version) {
+                self.begin(index, self.clock.now().as_nanos(), disk_lost)?;
+            }
+        }
         Ok(())
     }
 
@@ -288,14 +316,14 @@ impl Cluster<'_> {
             return Ok(());
         }
         match says {
-            FromNode::Ready => {
-                // A later life begins as soon as it can.
-                let State::Returning(disk_lost) = node.state else {
-                    return Ok(());
-                };
-                let since = self.clock.now().as_nanos();
-                self.begin(id.index(), since, disk_lost)?;
+            FromNode::Ready(address) => {
+                if let State::Returning(disk_lost) = node.state {
+                    self.announce(id, address);
+                    let version = self.version;
+                    self.nodes[id.index()].state = State::Announced { version, disk_lost };
+                }
             }
+            FromNode::AddressesAck(version) => node.acked_version = version,
             FromNode::Status {
                 quiet,
                 sent,
@@ -327,15 +355,10 @@ impl Cluster<'_> {
                 node.counts = Some(*counts);
                 node.process.wait()?;
             }
-            FromNode::Gone
-                if matches!(
-                    node.state,
-                    State::Starting | State::Up | State::Returning(_)
-                ) =>
-            {
-                return Err(io::Error::other(format!("{id} ended without a word")).into());
+            FromNode::Gone if matches!(node.state, State::Down(_) | State::Over) => (),
+            FromNode::Gone => {
+                return Err(io::Error::other(format!("{id} exited unexpectedly")).into());
             }
-            FromNode::Gone => (),
             FromNode::Failed(why) => {
                 return Err(io::Error::other(format!("{id}: {why}")).into());
             }

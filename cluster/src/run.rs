@@ -13,7 +13,7 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::Span;
 use sim_core::sim::Outcome;
 use udp::counts::Counts;
-use udp::drive::{Failure, free_addresses};
+use udp::drive::Failure;
 use udp::store::Opening;
 
 use crate::deployment::{Deployment, Start};
@@ -72,7 +72,7 @@ impl RealRun<'_> {
             own_network: self.own_network,
         };
         let mut supervisor = Supervisor::new(&deployment, self.stop, self.drain)?;
-        let outcome = deployment.run(&mut supervisor, || Ok(Start::now()))?;
+        let outcome = deployment.run(&mut supervisor, |_| Ok(Start::now()))?;
         supervisor.finish()?;
         Ok(RealOutcome {
             outcome: outcome.outcome,
@@ -92,7 +92,7 @@ pub fn fresh_folder(root: &Path, name: &str) -> io::Result<(PathBuf, PathBuf)> {
     fs::create_dir_all(&parent).map_err(|error| at(&parent, &error))?;
     let mut number = 1_u64;
     loop {
-        let id = Path::new(name).join(format!("udp-{number}"));
+        let id = PathBuf::from(format!("{name}/udp-{number}"));
         let folder = root.join(&id);
         match fs::create_dir(&folder) {
             Ok(()) => return Ok((id, folder)),
@@ -102,29 +102,21 @@ pub fn fresh_folder(root: &Path, name: &str) -> io::Result<(PathBuf, PathBuf)> {
     }
 }
 
-/// The address of each node: `port` and those that follow, or any that are free. Processes must know each other's before they
-/// start: `apart` chooses those ports here.
+/// Returns the address that each node binds: consecutive ports from `port`, or port 0 so that the
+/// operating system chooses.
 ///
 /// # Errors
-/// [`io::ErrorKind::InvalidInput`] if there are not so many ports from `port` on; else those of sockets.
-pub fn addresses(
-    bind: IpAddr,
-    port: Option<u16>,
-    nodes: u32,
-    apart: bool,
-) -> io::Result<Vec<SocketAddr>> {
-    if let Some(port) = port {
-        let ports = (0..nodes).map(|node| u16::try_from(u32::from(port) + node));
-        let addresses = ports.map(|port| port.map(|port| SocketAddr::new(bind, port)));
-        return addresses.collect::<Result<_, _>>().map_err(|_| {
-            let text = format!("{port}: there are not {nodes} ports from there on");
-            io::Error::new(io::ErrorKind::InvalidInput, text)
-        });
-    }
-    if !apart {
+/// [`io::ErrorKind::InvalidInput`] if the range would exceed port 65535.
+pub fn addresses(bind: IpAddr, port: Option<u16>, nodes: u32) -> io::Result<Vec<SocketAddr>> {
+    let Some(port) = port else {
         return Ok(vec![SocketAddr::new(bind, 0); nodes as usize]);
-    }
-    free_addresses(bind, nodes)
+    };
+    let ports = (0..nodes).map(|node| u16::try_from(u32::from(port) + node));
+    let addresses = ports.map(|port| port.map(|port| SocketAddr::new(bind, port)));
+    addresses.collect::<Result<_, _>>().map_err(|_| {
+        let text = format!("{port}: there are not {nodes} ports from there on");
+        io::Error::new(io::ErrorKind::InvalidInput, text)
+    })
 }
 
 /// On a bus a group send is one frame: over UDP it goes by IP multicast.

@@ -89,8 +89,5 @@ impl Listener for Supervisor {
 
 /// Bytes of memory that this process has in use; 0 where it cannot be told.
 fn resident() -> u64 {
-    let text = fs::read_to_string("/proc/self/statm").unwrap_or_default();
-    let pages = text.split_whitespace().nth(1);
-    let pages = pages.and_then(|pages| pages.parse::<u64>().ok());
-    pages.unwrap_or_default() * rustix::param::page_size() as u64
+    memory_stats::memory_stats().map_or(0, |usage| usage.physical_mem as u64)
 }

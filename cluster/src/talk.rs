@@ -2,15 +2,39 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, BufRead, Write};
+use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
+use sim_core::kernel::id::NodeId;
+use sim_core::kernel::time::Span;
 use udp::counts::Counts;
+
+/// The first message that a child process receives.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ChildConfig {
+    /// The node to run.
+    pub(crate) id: NodeId,
+    /// Whether this is the node's first incarnation, which creates its database.
+    pub(crate) is_fresh: bool,
+    /// The cluster name. Datagrams from other clusters are dropped.
+    pub(crate) cluster: String,
+    /// The address that each node binds. Port 0 lets the operating system choose.
+    pub(crate) addresses: Vec<SocketAddr>,
+    /// The multicast group, if any.
+    pub(crate) group: Option<SocketAddr>,
+    /// Whether to skip the scenario's network model.
+    pub(crate) own_network: bool,
+    /// Maximum duration of a graceful shutdown.
+    pub(crate) drain: Span,
+}
 
 /// What a node says.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum FromNode {
-    /// Its sockets are bound.
-    Ready,
+    /// The node has bound this address.
+    Ready(SocketAddr),
+    /// The node uses this version of the address table from now on.
+    AddressesAck(u64),
     /// How it is.
     Status {
         /// Nothing is in flight there, armed or planned.
@@ -49,9 +73,16 @@ pub(crate) enum FromNode {
 /// What it is told.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum ToNode {
+    /// A new version of the address table. The node acknowledges it.
+    Addresses {
+        /// Increases whenever a node binds another address.
+        version: u64,
+        /// The address of each node, indexed by node id.
+        addresses: Vec<SocketAddr>,
+    },
     /// To begin.
     Begin {
-        /// What the host's monotonic clock shows at time zero of the run, in ns.
+        /// Time zero of the run, in nanoseconds since the Unix epoch.
         epoch: i64,
         /// When this life begins, in ns.
         since: u64,
@@ -59,6 +90,8 @@ pub(crate) enum ToNode {
         spent: BTreeSet<u32>,
         /// Its disk was lost.
         disk_lost: bool,
+        /// The address of each node, indexed by node id.
+        addresses: Vec<SocketAddr>,
     },
     /// To let nobody ask for anything more, and to end when it is quiet.
     Drain,

@@ -17,9 +17,10 @@
 
 use std::fs::{self, File};
 use std::io::{self, BufReader, Write};
-use std::path::{Path, PathBuf};
+use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 use std::process;
 
+use same_file::Handle;
 use sim_core::kernel::canonical::Fold;
 use sim_core::trace::{MODEL_VERSION, Sink, Trace};
 
@@ -42,6 +43,11 @@ const TRACE_PART: &str = "trace.part";
 /// What follows from the machine and the program, and not from the scenario.
 const HOST: &str = "host.json";
 
+/// Name of the link to the most recent run.
+const LATEST: &str = "latest";
+/// Start of a `latest` file that stands in for a symbolic link.
+const POINTER_PREFIX: &str = "stormglass run: ";
+
 /// The place of a run below the folder of all runs: `eager-sender-crash/no-relay/s42-5d1e0c`.
 #[must_use]
 pub fn id(scenario: &Scenario) -> PathBuf {
@@ -49,7 +55,8 @@ pub fn id(scenario: &Scenario) -> PathBuf {
     fold.bytes(scenario.identity().as_bytes());
     fold.word(u64::from(MODEL_VERSION));
     let hash = format!("{:016x}", fold.digest());
-    Path::new(&scenario.name).join(format!("s{}-{}", scenario.seed, &hash[..6]))
+    // Forward slashes on every platform, because the id appears in result files.
+    format!("{}/s{}-{}", scenario.name, scenario.seed, &hash[..6]).into()
 }
 
 /// The files of a run, ready to be written.
@@ -177,26 +184,68 @@ fn index(root: &Path, files: &Files<'_>) -> io::Result<()> {
         .map_err(|error| at(&path, &error))
 }
 
-/// Lets `latest` point to `folder`: a link where there are links, else a file that holds the path.
+/// Points `latest` at `folder`.
+///
+/// `latest` is a symbolic link where possible. On Windows, and on file systems without links, it is a
+/// small file that holds the path. Use [`latest`] to follow either.
 ///
 /// # Errors
-/// Those of the file system; the path is in the text.
+/// If the file system fails, or if `latest` is a file that Stormglass did not create.
 pub fn point_latest(root: &Path, folder: &Path) -> io::Result<()> {
-    let latest = root.join("latest");
+    let latest = root.join(LATEST);
     let target = folder.strip_prefix(root).unwrap_or(folder);
-    let temporary = temporary(&latest);
-    let _ = fs::remove_file(&temporary);
-    #[cfg(unix)]
-    if fs::symlink_metadata(&latest).is_ok_and(|about| !about.is_symlink()) {
+    if !latest.is_symlink() && latest.exists() && read_pointer(&latest).is_none() {
         let error = io::Error::other("this is no link of Stormglass, and stays as it is");
         return Err(at(&latest, &error));
     }
     #[cfg(unix)]
-    std::os::unix::fs::symlink(target, &temporary).map_err(|error| at(&temporary, &error))?;
-    #[cfg(not(unix))]
-    fs::write(&temporary, target.to_string_lossy().as_bytes())
-        .map_err(|error| at(&temporary, &error))?;
-    fs::rename(&temporary, &latest).map_err(|error| at(&latest, &error))
+    {
+        let temporary = temporary(&latest);
+        let _ = fs::remove_file(&temporary);
+        if std::os::unix::fs::symlink(target, &temporary).is_ok() {
+            return fs::rename(&temporary, &latest).map_err(|error| at(&latest, &error));
+        }
+    }
+    write_pointer(&latest, target)
+}
+
+/// Returns the path of the most recent run below `root`. The path need not exist.
+#[must_use]
+pub fn latest(root: &Path) -> PathBuf {
+    let latest = root.join(LATEST);
+    read_pointer(&latest).map_or(latest, |target| root.join(target))
+}
+
+fn write_pointer(path: &Path, target: &Path) -> io::Result<()> {
+    let target = target.to_string_lossy().replace(MAIN_SEPARATOR, "/");
+    put(path, format!("{POINTER_PREFIX}{target}\n").as_bytes())
+}
+
+fn read_pointer(path: &Path) -> Option<PathBuf> {
+    let text = fs::read_to_string(path).ok()?;
+    Some(text.strip_prefix(POINTER_PREFIX)?.trim_end().into())
+}
+
+/// Returns whether `name` can name a file on Linux, macOS and Windows.
+///
+/// Windows rejects some characters, drops a trailing dot or space, and treats names such as `nul`
+/// and `com1.txt` as devices.
+#[must_use]
+pub fn is_portable_file_name(name: &str) -> bool {
+    let stem = name.split('.').next().unwrap_or(name).trim_end();
+    let is_device = matches!(
+        stem.to_ascii_lowercase().as_bytes(),
+        b"con"
+            | b"prn"
+            | b"aux"
+            | b"nul"
+            | [b'c', b'o', b'm', b'1'..=b'9']
+            | [b'l', b'p', b't', b'1'..=b'9']
+    );
+    !is_device
+        && !name.is_empty()
+        && !name.ends_with(['.', ' '])
+        && !name.contains(|c: char| c.is_control() || r#"<>:"/\|?*"#.contains(c))
 }
 
 /// The name of a file until it is whole. Another process may write the same file at the same time.
@@ -304,7 +353,7 @@ pub fn read(root: &Path, run: &str, name: &str) -> io::Result<(String, PathBuf)>
 /// What `run` names: `latest` below `root`, a path, or a bundle, which is unpacked.
 fn named(root: &Path, run: &str) -> io::Result<PathBuf> {
     match Path::new(run) {
-        _ if run == "latest" => Ok(root.join("latest")),
+        _ if run == "latest" => Ok(latest(root)),
         path if bundle::is_bundle(path) => bundle::unpack(root, path),
         path => Ok(path.to_owned()),
     }
@@ -319,18 +368,8 @@ fn no_run(root: &Path) -> String {
 
 /// Is this open file still the one of this name? Another process may have renamed it, as its trace was whole.
 fn is_at(file: &File, path: &Path) -> bool {
-    #[cfg(unix)]
-    {
-        use std::os::unix::fs::MetadataExt;
-        let number = |about: fs::Metadata| (about.dev(), about.ino());
-        let (here, there) = (file.metadata().map(number), fs::metadata(path).map(number));
-        matches!((here, there), (Ok(here), Ok(there)) if here == there)
-    }
-    #[cfg(not(unix))]
-    {
-        let _ = (file, path);
-        true
-    }
+    let open = file.try_clone().and_then(Handle::from_file);
+    matches!((open, Handle::from_path(path)), (Ok(open), Ok(named)) if open == named)
 }
 
 /// A trace that can be read, and its path.
@@ -400,4 +439,50 @@ pub fn unreadable(path: &Path, error: TraceError) -> io::Error {
 #[must_use]
 pub fn at(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn latest_can_be_a_pointer_file() {
+        let root = tempfile::tempdir().unwrap();
+        let root = root.path();
+        write_pointer(&root.join(LATEST), &Path::new("a").join("s1")).unwrap();
+        assert_eq!(latest(root), root.join("a/s1"));
+
+        fs::create_dir(root.join("b")).unwrap();
+        point_latest(root, &root.join("b")).unwrap();
+        assert!(same_file::is_same_file(latest(root), root.join("b")).unwrap());
+    }
+
+    #[test]
+    fn a_foreign_file_named_latest_is_preserved() {
+        let root = tempfile::tempdir().unwrap();
+        let path = root.path().join(LATEST);
+        fs::write(&path, "notes").unwrap();
+        assert!(point_latest(root.path(), Path::new("a")).is_err());
+        assert_eq!(fs::read_to_string(path).unwrap(), "notes");
+    }
+
+    #[test]
+    fn names_that_windows_rejects_are_not_portable() {
+        for name in [
+            "", "nul", "AUX", "con.ron", "Com1", "lpt9.a.b", "a.", "a ", "a:b", "a?",
+        ] {
+            assert!(!is_portable_file_name(name), "{name:?}");
+        }
+        for name in [
+            "null",
+            "com",
+            "com10",
+            "con-1",
+            "a.con",
+            "v1.2",
+            "two words",
+        ] {
+            assert!(is_portable_file_name(name), "{name:?}");
+        }
+    }
 }

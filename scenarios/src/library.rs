@@ -25,7 +25,8 @@ impl LibraryFile {
     /// Is it meant by `eager`, `eager.ron`, `multicast/eager` or its whole path?
     #[must_use]
     pub fn is_called(&self, asked: &str) -> bool {
-        let asked = asked.strip_suffix(".ron").unwrap_or(asked);
+        let asked = asked.replace('\\', "/");
+        let asked = asked.strip_suffix(".ron").unwrap_or(&asked);
         let path = self.path.strip_suffix(".ron").unwrap_or_default();
         let before = path.strip_suffix(asked).filter(|_| !asked.is_empty());
         before.is_some_and(|before| before.is_empty() || before.ends_with('/'))
@@ -36,6 +37,7 @@ impl LibraryFile {
     pub fn about(&self) -> &'static str {
         let after = self.text.split("\n    about: \"").nth(1);
         let about = after.and_then(|after| after.split("\",\n").next());
+        let about = about.and_then(|about| about.split("\",\r\n").next());
         let about = about.unwrap_or_default();
         let first = about.split(". ").next().unwrap_or_default();
         first.trim_end_matches('.')
@@ -57,7 +59,13 @@ mod tests {
             ("links", Some("lost-acks"))
         );
         assert_eq!(file.about(), "An ack is lost");
-        for name in ["lost-acks", "lost-acks.ron", "links/lost-acks", file.path] {
+        for name in [
+            "lost-acks",
+            "lost-acks.ron",
+            "links/lost-acks",
+            "links\\lost-acks",
+            file.path,
+        ] {
             assert!(file.is_called(name), "{name}");
         }
         for name in ["acks", "", ".ron", "lost"] {

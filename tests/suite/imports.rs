@@ -177,7 +177,9 @@ fn only_the_command_prints() {
     // The tests of stable storage talk to a child.
     for (path, text) in sources(&root().join("udp/src")) {
         let is_test = path.file_name().is_some_and(|name| name == "tests.rs");
-        for line in code(&text).filter(|_| !is_test) {
+        // The one environment variable, which disables the Linux-only optimizations.
+        let checked = |line: &&str| !is_test && !line.contains("STORMGLASS_PORTABLE");
+        for line in code(&text).filter(checked) {
             let said = words.iter().find(|word| line.contains(**word));
             assert_eq!(said, None, "{}: a library prints nothing", path.display());
         }

@@ -5,6 +5,7 @@
 //! ready together, which the loop packs. *Round trip*: a thread each. The bare sockets send the same payload with
 //! `send_to` and take it with `recv_from`, a datagram a message. All take turns for several rounds; medians are shown.
 //! A loop comes without a recording, as this bench reads it against bare sockets, and with one, as every real run has it.
+//! The last table shows timer accuracy: how long after its deadline an idle event loop wakes up.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -23,6 +24,7 @@ use sim_core::sim::{AnyEngine, Life, Part, Setup, Sim};
 use sim_core::trace::MODEL_VERSION;
 use udp::clock::Clock;
 use udp::drive::{Bound, Listener, Order, Site, Status};
+use udp::post::Post;
 use udp::recording::{Header, Recording};
 use udp::wire::Bounds;
 
@@ -308,6 +310,21 @@ fn bare_trips() -> Vec<u64> {
     trips
 }
 
+/// Returns how late each of 200 waits with this timeout ended, in nanoseconds.
+fn timer_lateness(timeout: Duration) -> Vec<u64> {
+    let mut post = Post::bind(&[(PING, any_port())], None).expect("a socket");
+    let lateness = |_| {
+        let deadline = Instant::now() + timeout;
+        while let Some(remaining) = deadline.checked_duration_since(Instant::now()) {
+            post.wait(Some(remaining), false)
+                .expect("the wait succeeds");
+            post.receive(|_| {}).expect("the socket works");
+        }
+        u64::try_from(deadline.elapsed().as_nanos()).expect("it is short")
+    };
+    (0..200).map(lateness).collect()
+}
+
 /// The value below which this share of them is.
 fn quantile(values: &mut [f64], share: f64) -> f64 {
     values.sort_by(f64::total_cmp);
@@ -384,5 +401,11 @@ fn main() {
     ] {
         let (half, most) = (trips_at(rounds, 0.5), trips_at(rounds, 0.99));
         println!("{name:<34}{half:>12.1}{most:>12.1}{:>10.2}", half / base);
+    }
+    println!("\n{:<34}{:>12}{:>12}", "timer lateness", "p50 us", "p99 us");
+    for timeout in [100, 700, 2_500].map(Duration::from_micros) {
+        let rounds: Vec<_> = (0..ROUNDS).map(|_| timer_lateness(timeout)).collect();
+        let (p50, p99) = (trips_at(&rounds, 0.5), trips_at(&rounds, 0.99));
+        println!("{:<34}{p50:>12.1}{p99:>12.1}", format!("{timeout:?}"));
     }
 }

@@ -1,15 +1,15 @@
 //! The clock of a real run: the host's monotonic one, from the moment that all who take part call zero. And numbers of lives,
 //! from the time of day.
 
-use std::time::Duration;
+use std::sync::LazyLock;
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
-use rustix::time::{ClockId, clock_gettime};
 use sim_core::kernel::time::SimTime;
 
 /// Time since the start of a run, in nanoseconds. It never steps; processes of one host that share an epoch agree on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Clock {
-    /// Below zero if the run began before the host did.
+    /// Time zero on this process's monotonic clock, in nanoseconds. May be negative.
     epoch: i64,
 }
 
@@ -20,10 +20,12 @@ impl Clock {
         Clock { epoch: host() }
     }
 
-    /// The clock of a run that another process of this host has started; see [`Clock::epoch`].
+    /// Returns the clock of a run that another process on this host started; see [`Clock::epoch`].
     #[must_use]
-    pub const fn since(epoch: i64) -> Clock {
-        Clock { epoch }
+    pub fn since(epoch: i64) -> Clock {
+        Clock {
+            epoch: epoch.saturating_sub(unix_offset()),
+        }
     }
 
     /// The same clock, set so that it shows `at` now.
@@ -34,10 +36,13 @@ impl Clock {
         }
     }
 
-    /// What the host's monotonic clock showed at zero, in nanoseconds.
+    /// Returns time zero in nanoseconds since the Unix epoch.
+    ///
+    /// The wall clock is the only portable clock that processes share. Pass the result to
+    /// [`Clock::since`] promptly, because a step of the wall clock in between offsets the two clocks.
     #[must_use]
-    pub const fn epoch(&self) -> i64 {
-        self.epoch
+    pub fn epoch(&self) -> i64 {
+        self.epoch.saturating_add(unix_offset())
     }
 
     /// The time.
@@ -70,18 +75,48 @@ impl Clock {
     }
 }
 
+/// Reads this process's monotonic clock, in nanoseconds.
 fn host() -> i64 {
-    let now = clock_gettime(ClockId::Monotonic);
-    now.tv_sec
-        .saturating_mul(1_000_000_000)
-        .saturating_add(now.tv_nsec)
+    static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
+    i64::try_from(ORIGIN.elapsed().as_nanos()).unwrap_or(i64::MAX)
+}
+
+/// Reads the wall clock, in nanoseconds since the Unix epoch.
+fn unix_time() -> i64 {
+    let elapsed = UNIX_EPOCH.elapsed().unwrap_or_default();
+    i64::try_from(elapsed.as_nanos()).unwrap_or(i64::MAX)
+}
+
+/// Returns the wall clock minus the monotonic clock, in nanoseconds.
+fn unix_offset() -> i64 {
+    // The thread can be preempted between two readings, so use the tightest of several samples.
+    let sample = |_| {
+        let (before, unix, after) = (host(), unix_time(), host());
+        (after - before, unix - before.midpoint(after))
+    };
+    (0..8).map(sample).min().map_or(0, |(_, offset)| offset)
 }
 
 /// The least number of a life that begins now: quarters of a second since 2026, by the time of day. So no life that a process
 /// began more than that ago has it, whatever became of its storage. 0 before 2026 and after 2059.
 pub(crate) fn life() -> u32 {
     const START_OF_2026: i64 = 1_767_225_600;
-    let now = clock_gettime(ClockId::Realtime);
-    let quarters = (now.tv_sec - START_OF_2026) * 4 + now.tv_nsec / 250_000_000;
+    let quarters = unix_time() / 250_000_000 - START_OF_2026 * 4;
     u32::try_from(quarters).unwrap_or(0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_epoch_transfers_a_clock() {
+        let clock = Clock::start().showing(SimTime::from_nanos(7_000_000_000));
+        let copy = Clock::since(clock.epoch());
+        assert!(
+            clock.epoch.abs_diff(copy.epoch) < 100_000,
+            "{clock:?} {copy:?}"
+        );
+        assert!(unix_time() - clock.epoch() >= 6_999_900_000);
+    }
 }

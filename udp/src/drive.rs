@@ -20,15 +20,14 @@ mod site;
 mod tests;
 
 use std::io;
-use std::num::NonZeroU64;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use rustix::thread::set_current_timer_slack;
 use sim_core::kernel::time::{SimTime, Span};
 use sim_core::sim::{AnyEngine, Life, Output, Refused};
 
 use crate::clock::Clock;
 use crate::counts::{Counts, Fate};
+use crate::platform;
 use crate::post::Post;
 use crate::recording::{Entry, Recording};
 use crate::store::Store;
@@ -36,7 +35,7 @@ use crate::store::Store;
 pub use end::Ran;
 pub use failure::Failure;
 pub use listener::{Listener, Order, Status};
-pub use site::{Bound, Site, free_addresses};
+pub use site::{Bound, Site};
 
 use end::End;
 use journal::{Journal, first_run};
@@ -117,8 +116,7 @@ impl<'a> Drive<'a> {
             self.mail.wait(ahead)?;
         }
         self.last = self.pace.now();
-        // The kernel lets timers of a thread run out together, up to 50 us late; this one is to be on time.
-        let _ = set_current_timer_slack(NonZeroU64::new(1_000));
+        platform::reduce_timer_slack();
         for life in lives {
             self.mail.begin_life(life.node, life.incarnation);
         }
@@ -195,6 +193,10 @@ impl<'a> Drive<'a> {
     /// What the engine has done leaves: to the disk, to the recording, to the network. A write is durable before what
     /// follows it is let out, and what precedes it is out before it is durable: a crash keeps a prefix, whenever it comes.
     fn let_out(&mut self, listener: &mut dyn Listener) -> Result<(), Failure> {
+        // After receiving and before sending, so that a response never goes to an outdated address.
+        if let Some(addresses) = listener.new_addresses() {
+            self.mail.set_addresses(addresses);
+        }
         let mut outputs = std::mem::take(self.engine.outputs());
         while !outputs.is_empty() {
             let rest = outputs.split_off(first_run(&outputs));

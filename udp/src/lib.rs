@@ -12,6 +12,7 @@ pub mod host;
 pub mod keys;
 mod outbox;
 pub mod peers;
+pub mod platform;
 pub mod post;
 pub mod recording;
 pub mod store;

@@ -67,6 +67,11 @@ impl Outbox {
         }
     }
 
+    /// Replaces the address table, which is indexed by node id.
+    pub(crate) fn set_addresses(&mut self, addresses: Vec<SocketAddr>) {
+        self.addresses = addresses;
+    }
+
     /// Does something wait for room?
     pub(crate) fn is_waiting(&self) -> bool {
         !self.waiting.is_empty()

@@ -7,7 +7,7 @@
 
 use std::collections::VecDeque;
 use std::fmt;
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io::{self, BufWriter, Read, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
@@ -16,6 +16,8 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimTime;
 use sim_core::sim::{AnyEngine, Ended, Life, Outcome, Output, Packet, Part, Refused};
+
+use crate::platform;
 
 /// First bytes of a recording: name, version, end of line.
 const MAGIC: &[u8] = b"stormglass.recording/1\n";
@@ -72,10 +74,8 @@ impl Recording {
     /// # Errors
     /// Those of the file system, with the path; an existing file is one.
     pub fn create(path: &Path, header: Header) -> io::Result<Recording> {
-        use std::os::unix::fs::OpenOptionsExt;
-        let mut options = OpenOptions::new();
-        let options = options.write(true).create_new(true).mode(0o600);
-        let file = options.open(path).map_err(|error| at(path, &error))?;
+        let file = platform::private_file().open(path);
+        let file = file.map_err(|error| at(path, &error))?;
         let mut recording = Recording {
             file: BufWriter::with_capacity(1 << 16, file),
             path: path.to_owned(),

@@ -96,7 +96,7 @@ impl Source {
         if said.contains("://") || said.starts_with("git@") {
             return Some(Source::Git(said.to_owned()));
         }
-        let folder = fs::canonicalize(said).ok()?;
+        let folder = dunce::canonicalize(said).ok()?;
         is_checkout(&folder).then_some(Source::Path(folder))
     }
 
@@ -114,7 +114,7 @@ impl Source {
 /// The checkout of Stormglass around the current folder, or around this program.
 fn checkout() -> Option<Source> {
     let here = env::current_dir().ok();
-    let program = env::current_exe().and_then(fs::canonicalize).ok();
+    let program = env::current_exe().and_then(dunce::canonicalize).ok();
     let around = here
         .iter()
         .chain(&program)
@@ -243,6 +243,7 @@ impl Names {
                 &self.package
             };
             let text = text
+                .replace("\r\n", "\n")
                 .replace("{ source }", &format!("{{ {} }}", source.dependency()))
                 .replace("Protocol0", &self.protocol)
                 .replace("crate0", own);

@@ -92,6 +92,12 @@ pub fn copy(out: Out, registry: &Registry, name: Option<&str>, from: &str) -> Ex
 fn fit(out: Out, name: &str) -> Option<&str> {
     let fit = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     if name.starts_with(|c: char| c.is_ascii_alphanumeric()) && name.chars().all(fit) {
+        if !scenarios::folder::is_portable_file_name(name) {
+            out.complain(format_args!(
+                "error: Windows does not allow `{name}` as a file name; choose another"
+            ));
+            return None;
+        }
         return Some(name.strip_suffix(".ron").unwrap_or(name));
     }
     out.complain(format_args!(

@@ -1,5 +1,6 @@
 //! `stormglass udp`: the same protocols over real sockets.
 
+mod child;
 mod collect;
 mod keyed;
 mod keygen;
@@ -32,11 +33,16 @@ pub enum Udp {
     /// Put the recordings of the nodes together and judge the whole
     #[command(arg_required_else_help = true)]
     Collect(collect::CollectArgs),
+    /// One node of `udp run --processes`
+    #[command(hide = true)]
+    Child(child::ChildArgs),
 }
 
 /// Does what is asked for.
 pub fn udp(out: Out, registry: &Registry, command: &Udp) -> Exit {
+    udp::platform::raise_open_file_limit();
     match command {
+        Udp::Child(args) => child::child(out, registry, args),
         Udp::Run(args) => run::run(out, registry, args),
         Udp::Node(args) => node::node(out, registry, args),
         Udp::Collect(args) => collect::collect(out, registry, args),

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::{self, BufReader};
 use std::path::PathBuf;
 
 use clap::Args;
-use cluster::{Deployment, Start, Supervisor, keys_of_files, kill_oneself, obey};
+use cluster::{Deployment, Start, Supervisor, keys_of_files};
 use scenarios::format::Need;
 use scenarios::registry::Registry;
 use sim_core::kernel::id::NodeId;
@@ -63,9 +62,6 @@ pub struct NodeArgs {
     /// Where its recording goes
     #[arg(short, long, value_name = "DIR", default_value = "runs/node")]
     pub out: PathBuf,
-    /// Started by `udp run --processes`: it is told what to do on standard input
-    #[arg(long, hide = true)]
-    pub child: bool,
 }
 
 /// Runs one node.
@@ -108,7 +104,7 @@ pub fn node(out: Out, registry: &Registry, args: &NodeArgs) -> Exit {
         Err(error) => return complain(&told(error)),
     };
     let authentic = scenario.links.promise() == Need::Authenticated;
-    if authentic && keys.names.is_empty() && !args.child {
+    if authentic && keys.names.is_empty() {
         return complain(
             &"the links of this scenario are authenticated, and the peers have no keys: `stormglass keygen` makes them",
         );
@@ -151,13 +147,6 @@ pub fn node(out: Out, registry: &Registry, args: &NodeArgs) -> Exit {
         own_network: args.own_network,
     };
     let signals = Signals::listen();
-    if args.child {
-        let (hears, says) = (BufReader::new(io::stdin()), io::stdout());
-        return match obey(deployment, &signals.stop, args.drain, hears, &says) {
-            Ok(()) => Exit::Held,
-            Err(_) => Exit::Io,
-        };
-    }
     match live(out, deployment, args, &signals) {
         Ok(exit) => exit,
         Err(failure) => {
@@ -196,7 +185,7 @@ fn live(
         out,
         now: since,
     };
-    let outcome = deployment.run(&mut standalone, || Ok(start))?;
+    let outcome = deployment.run(&mut standalone, |_| Ok(start))?;
     let (counters, counts) = (&outcome.outcome.counters, &outcome.ran.counts);
     out.answer(format_args!(
         "{id}: {} messages sent, {} received, {} indications; {} datagrams sent, {} received\n",
@@ -233,7 +222,7 @@ impl Listener for Standalone {
             "{node} crashes here, by faults[{fault}]; start it again without --fresh, and with --since {}ms",
             returns.map_or(self.now, |(at, _)| at)
         ));
-        kill_oneself();
+        udp::platform::crash();
     }
 
     fn metrics(&mut self, now: SimTime, counts: &Counts, counters: &Counters) {

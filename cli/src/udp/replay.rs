@@ -43,7 +43,7 @@ fn simulated(out: Out, registry: &Registry, folder: &Path) -> Exit {
 /// Replays a run and compares every output.
 pub fn replay(out: Out, registry: &Registry, args: &ReplayArgs) -> Exit {
     let mut path = if args.run == "latest" {
-        args.out.join("latest")
+        scenarios::folder::latest(&args.out)
     } else {
         PathBuf::from(&args.run)
     };

@@ -2,12 +2,12 @@
 
 use std::env;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Instant;
 
 use clap::Args;
-use cluster::{Member, NODES_MAX, RealRun, addresses, fresh_folder, group_of};
+use cluster::{NODES_MAX, RealRun, addresses, fresh_folder, group_of};
 use scenarios::format::Sources;
 use scenarios::json;
 use scenarios::registry::Registry;
@@ -35,7 +35,7 @@ pub struct RunArgs {
     /// Overrides
     #[command(flatten)]
     pub overriding: Overriding,
-    /// Every node is a process of its own: a crash is a SIGKILL
+    /// Run each node in its own process; a crash kills that process
     #[arg(long)]
     pub processes: bool,
     /// Leave delay, loss, duplication and corruption to the real network; nodes still fail as the scenario says
@@ -205,7 +205,7 @@ impl RunCommand<'_> {
             return Err(usage(text.to_owned()));
         }
         let (id, folder) = fresh_folder(&args.out, &scenario.name)?;
-        let addresses = addresses(args.bind, args.port, scenario.nodes, args.processes);
+        let addresses = addresses(args.bind, args.port, scenario.nodes);
         let addresses = addresses.map_err(|error| match error.kind() {
             io::ErrorKind::InvalidInput => usage(format!("--port {error}")),
             _ => Failure::Io(error),
@@ -238,7 +238,7 @@ impl RunCommand<'_> {
         let words = plan::words(planned, &args.overriding);
         let started = Instant::now();
         let came = if args.processes {
-            real.in_processes(&|member| command(&words, args.own_network, member))?
+            real.in_processes(&|| command(&words, &folder))?
         } else {
             real.in_one_process()?
         };
@@ -288,18 +288,10 @@ impl RunCommand<'_> {
 }
 
 /// The command that starts one node of a run; `words` choose its scenario.
-fn command(words: &[String], own_network: bool, member: &Member) -> io::Result<Command> {
+fn command(words: &[String], folder: &Path) -> io::Result<Command> {
     let mut command = Command::new(env::current_exe()?);
-    command.args(["udp", "node", "--child"]).args(words);
-    command.args(["--id", &member.id.0.to_string()]);
-    command.arg("--peers").arg(&member.peers);
-    command.arg("--state").arg(&member.state);
-    command.arg("--out").arg(&member.folder);
-    for (flag, given) in [("--fresh", member.is_fresh), ("--own-network", own_network)] {
-        if given {
-            command.arg(flag);
-        }
-    }
+    command.args(["udp", "child"]).args(words);
+    command.arg("--out").arg(folder);
     Ok(command)
 }
 

@@ -105,12 +105,11 @@ pub fn of_each(files: &[Shipped], most: usize) -> BTreeMap<&'static str, Vec<&Sh
 }
 
 /// Runs a file until it passes: a host that is busy elsewhere may break a bound on time, or leave nothing to judge, but not thrice.
-fn passes(words: &[&str]) -> Result<(), Came> {
+fn passes(words: &[&str], stage: fn() -> Stage) -> Result<(), Came> {
+    let run = |words: &[&str]| stage().run(&[&["udp", "run"], words].concat());
     let mut came = run(words);
     for _ in 0..2 {
-        // Another test may take a port after it was chosen for a process, and before that process binds it.
-        let lost_a_port = came.err.contains("the address is in use");
-        if !matches!(came.code, Some(1 | 3)) && !lost_a_port {
+        if !matches!(came.code, Some(1 | 3)) {
             break;
         }
         came = run(words);
@@ -125,12 +124,8 @@ fn passes(words: &[&str]) -> Result<(), Came> {
     }
 }
 
-fn run(words: &[&str]) -> Came {
-    Stage::new().run(&[&["udp", "run"], words].concat())
-}
-
-fn all_pass(runs: &[Vec<&str>]) {
-    let failed = side_by_side(runs, |words| passes(words).err());
+fn all_pass(runs: &[Vec<&str>], stage: fn() -> Stage) {
+    let failed = side_by_side(runs, |words| passes(words, stage).err());
     let failed: Vec<_> = runs.iter().zip(failed).collect();
     for (words, came) in failed {
         if let Some(Came { code, out, err }) = came {
@@ -150,12 +145,13 @@ fn every_protocol_keeps_its_promises_over_udp() {
             "no shipped scenario with at most {NODES_MAX} nodes and {LONGEST_NS} ns uses {name}: add one to scenarios/"
         );
     }
-    let runs: Vec<Vec<&str>> = chosen
-        .values()
-        .flatten()
-        .map(|shipped| vec![shipped.file.as_str()])
-        .collect();
-    all_pass(&runs);
+    // One file of each protocol runs on the native event loop, and one on the portable one.
+    let runs = |pick: fn(&[&Shipped]) -> usize| -> Vec<Vec<&str>> {
+        let files = chosen.values().map(|files| files[pick(files)]);
+        files.map(|shipped| vec![shipped.file.as_str()]).collect()
+    };
+    all_pass(&runs(|_| 0), Stage::new);
+    all_pass(&runs(|files| files.len() - 1), Stage::portable);
 }
 
 /// Nothing may rest on memory that processes of one host would share.
@@ -176,7 +172,7 @@ fn every_protocol_keeps_its_promises_with_a_process_for_each_node() {
         })
         .collect();
     assert_eq!(runs.len(), shipped().entries().len(), "{runs:?}");
-    all_pass(&runs);
+    all_pass(&runs, Stage::new);
 }
 
 /// The whole library, variants too, but what only a simulator can do: bounds without any slack (`at-last`, deadlines), and a
@@ -209,5 +205,5 @@ fn the_library_holds_over_udp() {
         })
         .collect();
     assert!(runs.len() > 50, "{} files", runs.len());
-    all_pass(&runs);
+    all_pass(&runs, Stage::new);
 }

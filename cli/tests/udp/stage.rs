@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::io::Read;
-use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Mutex;
@@ -10,6 +9,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+#[cfg(unix)]
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
@@ -20,6 +20,7 @@ pub const LIMIT: Duration = Duration::from_secs(120);
 /// A folder of its own, in which the library is `scenarios/` and runs go to `runs/`.
 pub struct Stage {
     folder: TempDir,
+    is_portable: bool,
 }
 
 /// What came of a command.
@@ -40,8 +41,19 @@ pub struct Running {
 impl Stage {
     pub fn new() -> Stage {
         let folder = TempDir::new().expect("a folder");
-        symlink(library(), folder.path().join("scenarios")).expect("a link");
-        Stage { folder }
+        crate::common::add_library(folder.path());
+        Stage {
+            folder,
+            is_portable: false,
+        }
+    }
+
+    /// Returns a stage whose commands use the code paths for macOS and Windows.
+    pub fn portable() -> Stage {
+        Stage {
+            is_portable: true,
+            ..Stage::new()
+        }
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -57,6 +69,9 @@ impl Stage {
         let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
         command.args(words.iter().map(AsRef::as_ref));
         command.current_dir(self.folder.path());
+        if self.is_portable {
+            command.env("STORMGLASS_PORTABLE", "1");
+        }
         command.stdin(Stdio::null());
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().expect("the command can be run");
@@ -86,11 +101,12 @@ impl Stage {
 
     /// The real run of this scenario that was made last: what is in its folder.
     pub fn latest(&self, name: &str) -> PathBuf {
-        self.path("runs/latest").join(name)
+        scenarios::folder::latest(&self.path("runs")).join(name)
     }
 }
 
 impl Running {
+    #[cfg(unix)]
     pub fn signal(&self, signal: Signal) {
         let id = i32::try_from(self.child.id()).expect("it is a small number");
         // One that has just ended cannot be reached any more.
@@ -192,12 +208,16 @@ pub fn loopback(cluster: &str, nodes: u32) -> String {
     static NEXT: AtomicU32 = AtomicU32::new(1);
     let number = std::process::id() % 60_000 * 250 + NEXT.fetch_add(1, Ordering::Relaxed);
     let [_, a, b, c] = number.to_be_bytes();
+    // macOS has only one loopback address, so clusters get separate ports below the ephemeral range.
+    let (host, first_port) = if cfg!(target_os = "macos") {
+        ("127.0.0.1".to_owned(), 10_000 + number % 2_000 * 10)
+    } else {
+        (format!("127.{a}.{b}.{c}"), 4_000)
+    };
     let mut text = format!("(\n    cluster: {cluster:?},\n    peers: [\n");
     for node in 0..nodes {
-        text += &format!(
-            "        (id: {node}, address: \"127.{a}.{b}.{c}:{}\"),\n",
-            4_000 + node
-        );
+        let port = first_port + node;
+        text += &format!("        (id: {node}, address: \"{host}:{port}\"),\n");
     }
     text + "    ],\n)\n"
 }

@@ -1,7 +1,6 @@
 //! What a node must not forget, who it is and who the others are: a mistake in any of it is told, and nothing begins.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
 use crate::stage::{Came, Stage, loopback};
@@ -169,12 +168,13 @@ fn a_node_that_runs_already_is_told() {
 fn peers_that_make_no_sense_are_told() {
     let node = Node::new();
     let fresh = |peers: &'static str| ["--fresh", "--peers", peers];
-    node.refuses(&fresh("nowhere.ron"), 2, &["nowhere.ron", "No such file"]);
+    node.refuses(&fresh("nowhere.ron"), 2, &["nowhere.ron", "(os error 2)"]);
     node.stage.write("words.ron", "peers: everybody");
     node.refuses(&fresh("words.ron"), 2, &["words.ron:1:"]);
     node.stage.write("two.ron", &loopback("brief", 2));
     node.refuses(&fresh("two.ron"), 2, &["two.ron has 2 peers", "3 nodes"]);
-    let same = loopback("brief", 3).replace(":4001", ":4000");
+    let peers = [0, 1, 2].map(|id| format!(r#"(id: {id}, address: "127.0.0.1:4000")"#));
+    let same = format!(r#"(cluster: "brief", peers: [{}])"#, peers.join(", "));
     node.stage.write("same.ron", &same);
     node.refuses(&fresh("same.ron"), 2, &["same.ron", "peers[1].address"]);
     node.refuses(&["--fresh", "--id", "3"], 2, &["--id 3", "0 to 2"]);
@@ -205,19 +205,23 @@ fn keys_of_others_are_told() {
         2,
         &["other/node-0.key", "no node with this key"],
     );
-    node.refuses(&with("nowhere.key"), 2, &["nowhere.key", "No such file"]);
+    node.refuses(&with("nowhere.key"), 2, &["nowhere.key", "(os error 2)"]);
     node.refuses(&with("peers.ron"), 2, &["peers.ron"]);
     node.refuses(
         &["--fresh", "--peers", "keys/peers.ron"],
         2,
         &["--key FILE"],
     );
-    let key = node.stage.path("keys/node-0.key");
-    fs::set_permissions(&key, fs::Permissions::from_mode(0o640)).expect("it is ours");
-    node.refuses(
-        &with("keys/node-0.key"),
-        2,
-        &["can read this key", "chmod 600"],
-    );
+    #[cfg(unix)]
+    {
+        use std::os::unix::fs::PermissionsExt;
+        let key = node.stage.path("keys/node-0.key");
+        fs::set_permissions(&key, fs::Permissions::from_mode(0o640)).expect("it is ours");
+        node.refuses(
+            &with("keys/node-0.key"),
+            2,
+            &["can read this key", "chmod 600"],
+        );
+    }
     assert!(!node.state().exists(), "none of them began");
 }

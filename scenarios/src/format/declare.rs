@@ -10,6 +10,7 @@ use super::declare_work::{operation, too_late, workload};
 use super::entry::{ConfiguredProtocol, Entry};
 use super::expect::{self, Expectation, Sentence, Vocabulary as Askable};
 use super::scenario::{Places, Scenario, Stop, StopWhen, Trace};
+use crate::folder::is_portable_file_name;
 use crate::reader::choices::words;
 use crate::reader::context::Total;
 use crate::reader::fields::{Fields, Notation};
@@ -148,8 +149,8 @@ fn name(f: &mut Fields<'_>, variant: Option<&str>) -> String {
         }
         let title = format!("`{}` cannot be the name of a scenario", shown(&name));
         let problem = Problem::error(Code::S105, raw.place, title);
-        at.f.cx
-            .report(problem.label("not fit for a folder").note(at.doc));
+        let label = reserved_name_label(&name).unwrap_or("not fit for a folder");
+        at.f.cx.report(problem.label(label).note(at.doc));
         None
     });
     let doc = "its name, fit for a folder: letters, digits, `-`, `_`, `.`";
@@ -161,7 +162,19 @@ pub(super) fn is_fit_for_a_path(name: &str) -> bool {
     name.len() <= 100 && name.split('/').count() <= 2 && name.split('/').all(is_fit_for_a_folder)
 }
 
+/// Returns an error label if `name` is well formed but Windows does not allow it as a directory.
+pub(super) fn reserved_name_label(name: &str) -> Option<&'static str> {
+    let is_reserved = |part| is_plain(part) && !is_portable_file_name(part);
+    name.split('/')
+        .any(is_reserved)
+        .then_some("Windows does not allow this directory name; choose another")
+}
+
 pub(super) fn is_fit_for_a_folder(part: &str) -> bool {
+    is_plain(part) && is_portable_file_name(part)
+}
+
+fn is_plain(part: &str) -> bool {
     part.starts_with(|c: char| c.is_ascii_alphanumeric())
         && part
             .chars()

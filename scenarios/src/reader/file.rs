@@ -2,13 +2,13 @@
 
 use std::fs;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 
 use sim_core::kernel::canonical::Fold;
 
 use super::fields::At;
 use super::forms::Leaf;
-use super::place::Sources;
+use super::place::{Sources, normalize_newlines};
 use super::problem::{Code, Problem};
 use super::resolved::Ron;
 use super::units::bytes_text;
@@ -108,7 +108,8 @@ fn read(at: At<'_, '_>, written: String) -> Option<NamedFile> {
     let (sources, path) = (at.f.cx.sources, at.f.cx.folder().join(&written));
     // A scenario inside the program finds its files beside it, one that was written elsewhere by their whole names.
     let inside = || {
-        let names = [path.to_str()?, written.as_str()];
+        let joined = path.to_str()?.replace(MAIN_SEPARATOR, "/");
+        let names = [joined.as_str(), written.as_str()];
         let found = |name: &str| {
             Some((
                 sources.named(name)?.to_owned(),
@@ -146,7 +147,9 @@ fn digest(text: &str) -> u64 {
 fn text_of(path: &Path) -> io::Result<String> {
     let about = fs::metadata(path)?;
     let why = match about.is_file() {
-        true if about.len() <= LENGTH_MAX => return fs::read_to_string(path),
+        true if about.len() <= LENGTH_MAX => {
+            return fs::read_to_string(path).map(normalize_newlines);
+        }
         true => format!("a file may have {}", bytes_text(LENGTH_MAX)),
         false => "this is no file".to_owned(),
     };
@@ -156,7 +159,7 @@ fn text_of(path: &Path) -> io::Result<String> {
 /// The way from a folder to a file; the whole path if there is none.
 fn way(folder: &Path, file: &Path) -> String {
     // Above a link is another folder than its name says. But the file may be one: it is called as the scenario calls it.
-    let real = |folder: &Path| fs::canonicalize(Path::new(".").join(folder));
+    let real = |folder: &Path| dunce::canonicalize(Path::new(".").join(folder));
     let above = file.parent().unwrap_or(Path::new(""));
     let (Ok(from), Ok(above)) = (real(folder), real(above)) else {
         let whole = std::path::absolute(file).unwrap_or_else(|_| file.to_owned());

@@ -36,6 +36,15 @@ struct Source {
     text: String,
 }
 
+/// Converts CRLF to LF, so that results do not depend on a file's line endings.
+pub(super) fn normalize_newlines(text: String) -> String {
+    if text.contains('\r') {
+        text.replace("\r\n", "\n")
+    } else {
+        text
+    }
+}
+
 impl Sources {
     /// No text yet.
     #[must_use]
@@ -44,11 +53,13 @@ impl Sources {
     }
 
     /// Adds a text under the name that messages show: a file's path, or the option (`--set`).
+    ///
+    /// CRLF line endings are converted to LF.
     pub fn add(&mut self, name: impl Into<String>, text: impl Into<String>) -> SourceId {
         let id = SourceId(u32::try_from(self.0.len()).unwrap_or(u32::MAX));
         self.0.push(Arc::new(Source {
             name: name.into(),
-            text: text.into(),
+            text: normalize_newlines(text.into()),
         }));
         id
     }

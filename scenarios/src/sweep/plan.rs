@@ -2,7 +2,7 @@
 
 mod description;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use sim_core::kernel::canonical::Fold;
 use sim_core::trace::MODEL_VERSION;
@@ -64,7 +64,7 @@ struct Setting {
 #[must_use]
 pub fn folder(description: &Description) -> PathBuf {
     let hash = description.scenario_hash.get(..6).unwrap_or_default();
-    Path::new(&description.scenario).join(format!("sweep-{hash}"))
+    format!("{}/sweep-{hash}", description.scenario).into()
 }
 
 /// Makes the plan of a file. `variants` are names, none for the scenario itself; the values of points become sources.

@@ -159,6 +159,8 @@ impl ShardFile {
             .append(true)
             .open(path)
             .map_err(trouble)?;
+        // Windows cannot truncate a file through a handle that was opened for appending.
+        let truncate = |length| OpenOptions::new().write(true).open(path)?.set_len(length);
         let mut part = ShardFile {
             path: path.to_owned(),
             file,
@@ -174,7 +176,7 @@ impl ShardFile {
                     return Err(Conflict::Foreign(text));
                 }
                 if there.sound < bytes.len() as u64 {
-                    part.file.set_len(there.sound).map_err(trouble)?;
+                    truncate(there.sound).map_err(trouble)?;
                 }
                 if there.build != build {
                     let build = build.to_owned();
@@ -190,7 +192,7 @@ impl ShardFile {
                 }
             }
             None => {
-                part.file.set_len(0).map_err(trouble)?;
+                truncate(0).map_err(trouble)?;
                 part.head(&header)?;
             }
         }

@@ -1,5 +1,7 @@
 //! Whoever looks at a loop from outside: asks its processes for something, hears them, and says when it is enough.
 
+use std::net::SocketAddr;
+
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::{SimTime, Span};
 use sim_core::sim::Counters;
@@ -53,6 +55,11 @@ pub trait Listener {
     /// What processes are to be asked for, in bytes of requests of their port.
     fn requests(&mut self) -> Vec<(NodeId, Vec<u8>)> {
         Vec::new()
+    }
+
+    /// Returns the address of every node, indexed by node id, if any has changed since the last call.
+    fn new_addresses(&mut self) -> Option<Vec<SocketAddr>> {
+        None
     }
 
     /// Somebody may still ask for something: that all is quiet is no end.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use sim_core::kernel::id::NodeId;
@@ -91,6 +92,11 @@ impl Mail {
     /// From now on messages of this process say that they are of this life.
     pub(super) fn begin_life(&mut self, node: NodeId, incarnation: u32) {
         self.outbox.begin_life(node, incarnation);
+    }
+
+    /// Replaces the address table, which is indexed by node id.
+    pub(super) fn set_addresses(&mut self, addresses: Vec<SocketAddr>) {
+        self.outbox.set_addresses(addresses);
     }
 
     /// Does something wait for room in a socket?

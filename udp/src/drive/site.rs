@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::net::SocketAddr;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::sim::AnyEngine;
@@ -25,18 +25,6 @@ pub struct Site {
     pub here: BTreeSet<NodeId>,
     /// How large messages and tables may be.
     pub bounds: Bounds,
-}
-
-/// An address with a free port for each of `nodes` processes: for those who must know each other's before they start.
-///
-/// # Errors
-/// If there are not so many.
-pub fn free_addresses(ip: IpAddr, nodes: u32) -> io::Result<Vec<SocketAddr>> {
-    // All at once, so that no port is given twice; they are free again when the processes ask for them.
-    let sockets: io::Result<Vec<UdpSocket>> = (0..nodes)
-        .map(|_| UdpSocket::bind(SocketAddr::new(ip, 0)))
-        .collect();
-    sockets?.iter().map(UdpSocket::local_addr).collect()
 }
 
 /// The sockets of a part of a cluster, before anybody lives there.

@@ -1,4 +1,5 @@
 use std::fs;
+#[cfg(unix)]
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 
 use super::*;
@@ -19,6 +20,7 @@ const BOB: [&str; 2] = [
 fn written(folder: &Path, name: &str, text: &[u8]) -> PathBuf {
     let path = folder.join(name);
     fs::write(&path, text).unwrap();
+    #[cfg(unix)]
     fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).unwrap();
     path
 }
@@ -100,8 +102,8 @@ fn keygen_makes_files_for_their_owner_alone() {
     assert_ne!(made[0].1, made[1].1);
     for (node, public) in made {
         let path = path(&folder, node);
-        let is = fs::metadata(&path).unwrap();
-        assert_eq!(is.mode() & 0o7777, 0o600);
+        #[cfg(unix)]
+        assert_eq!(fs::metadata(&path).unwrap().mode() & 0o7777, 0o600);
         let secret = Secret::read(&path).unwrap();
         assert_eq!(secret.public(), public);
         let digits = lower::encode_string(&secret.0.to_bytes());
@@ -123,7 +125,14 @@ fn keygen_overwrites_nothing_and_leaves_nothing_behind() {
     assert_eq!(generate(folder, &[N0, N1]), Err(exists));
     assert_eq!(fs::read(&there).unwrap(), b"precious");
     assert!(!path(folder, N0).exists());
-    fs::remove_file(&there).unwrap();
+}
+
+#[test]
+#[cfg(unix)]
+fn keygen_does_not_follow_a_symbolic_link() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let there = path(folder, N1);
     let elsewhere = folder.join("elsewhere");
     symlink(&elsewhere, &there).unwrap();
     assert!(matches!(
@@ -134,6 +143,7 @@ fn keygen_overwrites_nothing_and_leaves_nothing_behind() {
 }
 
 #[test]
+#[cfg(unix)]
 fn a_key_that_others_can_read_is_refused() {
     let folder = tempfile::tempdir().unwrap();
     generate(folder.path(), &[N0]).unwrap();
@@ -181,7 +191,7 @@ fn what_is_no_key_is_refused() {
     }
     let missing = folder.path().join("missing");
     let error = Secret::read(&missing).unwrap_err();
-    assert!(error.to_string().contains("No such file"), "{error}");
+    assert!(error.to_string().contains("(os error 2)"), "{error}");
     assert!(matches!(
         Secret::read(folder.path()),
         Err(KeyError::Malformed { .. })

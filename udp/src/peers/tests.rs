@@ -220,7 +220,7 @@ fn files_that_cannot_be_read_are_errors() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("peers.ron");
     let said = |path: &Path| Peers::read(path).unwrap_err().to_string();
-    assert!(said(&path).contains("No such file"));
+    assert!(said(&path).contains("(os error 2)"));
     assert!(said(folder.path()).contains("directory"));
     std::fs::write(&path, b"(\n  cluster: \"\xff").unwrap();
     assert!(

@@ -7,6 +7,9 @@ use std::io;
 
 use rustix::io::Errno;
 
+const NO_ROUTE: &str = "no route to the multicast group; for the IPv6 loopback interface on Linux, \
+    run `ip -6 route add local ff00::/8 dev lo`";
+
 /// What has become of a datagram that could not be sent, or of a read that failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Meaning {
@@ -18,6 +21,8 @@ pub(super) enum Meaning {
     DeviceFull,
     /// No way to the destination.
     Unreachable,
+    /// An ICMP error for an earlier datagram. Windows reports these on unconnected sockets too.
+    Icmp,
     /// A firewall or a prohibiting route.
     Refused,
     /// Too long for a datagram or for the link.
@@ -37,7 +42,8 @@ impl Meaning {
             Some(Errno::NETUNREACH | Errno::HOSTUNREACH | Errno::NETDOWN | Errno::HOSTDOWN) => {
                 Meaning::Unreachable
             }
-            Some(Errno::PERM | Errno::ACCESS) => Meaning::Refused,
+            Some(Errno::CONNRESET | Errno::CONNREFUSED | Errno::NETRESET) => Meaning::Icmp,
+            _ if error.kind() == io::ErrorKind::PermissionDenied => Meaning::Refused,
             Some(Errno::MSGSIZE) => Meaning::TooLong,
             Some(Errno::BADF | Errno::NOTSOCK | Errno::FAULT) => Meaning::Bug,
             _ => Meaning::Other,
@@ -50,18 +56,16 @@ pub(super) fn explain(whose: &str, error: &io::Error) -> io::Error {
     let why = match Errno::from_io_error(error) {
         Some(Errno::ADDRINUSE) => "the address is in use".to_owned(),
         Some(Errno::ADDRNOTAVAIL) => "this host has no such address".to_owned(),
-        Some(Errno::ACCESS | Errno::PERM) => {
-            "no permission; ports below 1024 are the system's".to_owned()
+        _ if error.kind() == io::ErrorKind::PermissionDenied => {
+            "permission denied; the port is privileged (below 1024) or reserved".to_owned()
         }
-        Some(Errno::MFILE | Errno::NFILE) => {
+        Some(Errno::MFILE) => {
             "too many open files; a node costs one descriptor, see `ulimit -n`".to_owned()
         }
-        // Only a group needs a route at the start.
-        Some(Errno::NETUNREACH | Errno::HOSTUNREACH | Errno::NODEV) => {
-            "no route to the group; on the loopback of IPv6 it takes \
-             `ip -6 route add local ff00::/8 dev lo`"
-                .to_owned()
-        }
+        // Only a multicast group needs a route when the sockets are created.
+        Some(Errno::NETUNREACH | Errno::HOSTUNREACH) => NO_ROUTE.to_owned(),
+        #[cfg(unix)]
+        Some(Errno::NODEV) => NO_ROUTE.to_owned(),
         Some(Errno::AFNOSUPPORT) => "this host does not speak this version of IP".to_owned(),
         _ => error.to_string(),
     };
@@ -80,7 +84,8 @@ mod tests {
             assert_eq!(meaning(errno), Meaning::Bug);
         }
         assert_eq!(meaning(Errno::INVAL), Meaning::Other);
-        assert_eq!(meaning(Errno::PERM), Meaning::Refused);
+        assert_eq!(meaning(Errno::ACCESS), Meaning::Refused);
+        assert_eq!(meaning(Errno::CONNRESET), Meaning::Icmp);
         assert_eq!(meaning(Errno::NETUNREACH), Meaning::Unreachable);
         assert_eq!(meaning(Errno::NOBUFS), Meaning::DeviceFull);
         assert_eq!(Meaning::of(&io::Error::other("no number")), Meaning::Other);

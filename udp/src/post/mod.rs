@@ -1,36 +1,38 @@
 //! The sockets of one loop: sends, waits and receives datagrams, and knows nothing of what is in them.
 //!
 //! To what stands above, this is a network that loses messages and says so in its counts. A thread has one [`Post`],
-//! and that has a socket for each process that lives in this loop. It knows Linux only.
+//! and that has a socket for each process that lives in this loop.
 
 mod counts;
 mod errno;
-mod interface;
-mod kernel_drops;
-mod ready;
+mod poller;
 mod socket;
 #[cfg(test)]
 mod tests;
-mod waker;
 
 use std::fmt;
 use std::io;
-use std::net::{SocketAddr, UdpSocket};
+use std::net::SocketAddr;
 use std::time::Duration;
 
+use mio::net::UdpSocket;
 use sim_core::kernel::id::NodeId;
 
+use crate::platform;
 use errno::{Meaning, explain};
-use ready::Ready;
+use poller::Poller;
 
 pub use counts::{Counts, SendLost};
+pub use poller::Waker;
 pub use socket::BUFFER;
-pub use waker::Waker;
 
 /// Datagrams that are read from one socket before the others have their turn.
 pub const READS: usize = 64;
 /// Bytes of a datagram that are read. What is longer is cut off there.
 pub const LONGEST: usize = 2_048;
+/// Size of the read buffer in bytes. It holds any UDP datagram, because Windows fails a read that
+/// does not fit instead of truncating it.
+const READ_BUFFER: usize = 1 << 16;
 
 /// The sockets of one loop: one for each process that lives here, and one more for the multicast group if there is one.
 ///
@@ -55,11 +57,9 @@ pub struct Post {
     /// In order of nodes, that of the group first.
     sockets: Vec<Socket>,
     group: Option<SocketAddr>,
-    ready: Ready,
-    /// A byte longer than the longest datagram, which tells a datagram that was cut off.
+    poller: Poller,
     buffer: Box<[u8]>,
     counts: Counts,
-    inodes: Vec<u64>,
 }
 
 /// A socket and whose it is. Nobody's is the group's.
@@ -126,23 +126,19 @@ impl Post {
             return Err(mistake(said.unwrap_or_default()));
         }
         let table = |error| explain("the sockets", &error);
-        let (mut inodes, mut granted) = (Vec::new(), u64::from(BUFFER));
+        let mut granted = u64::from(BUFFER);
         for socket in &sockets {
-            inodes.push(kernel_drops::inode(&socket.udp).map_err(table)?);
-            // The kernel counts its own expense too and therefore doubles what it grants (socket(7)).
-            let doubled = rustix::net::sockopt::socket_recv_buffer_size(&socket.udp)?;
-            granted = granted.min(doubled as u64 / 2);
+            granted = granted.min(platform::receive_buffer_size(&socket.udp)? as u64);
         }
         Ok(Post {
-            ready: Ready::of(sockets.iter().map(|socket| &socket.udp)).map_err(table)?,
+            poller: Poller::new(&mut sockets).map_err(table)?,
             sockets,
             group,
-            buffer: vec![0; LONGEST + 1].into_boxed_slice(),
+            buffer: vec![0; READ_BUFFER].into_boxed_slice(),
             counts: Counts {
                 buffer_granted: granted,
                 ..Counts::default()
             },
-            inodes,
         })
     }
 
@@ -175,16 +171,16 @@ impl Post {
         let kind = match Meaning::of(&error) {
             Meaning::Bug => return Err(error),
             Meaning::WouldBlock => {
-                self.ready.note_full(number);
+                self.poller.note_full(number);
                 self.counts.busy += 1;
                 return Ok(Sent::Busy);
             }
             Meaning::DeviceFull => {
-                self.ready.note_device_full();
+                self.poller.note_device_full();
                 self.counts.busy += 1;
                 return Ok(Sent::Busy);
             }
-            Meaning::Unreachable => &mut lost.unreachable,
+            Meaning::Unreachable | Meaning::Icmp => &mut lost.unreachable,
             Meaning::Refused => &mut lost.refused,
             Meaning::TooLong => &mut lost.too_long,
             Meaning::Again | Meaning::Other => &mut lost.other,
@@ -209,28 +205,31 @@ impl Post {
     ///
     /// With `want_write` it returns at once if no socket is busy.
     pub fn wait(&mut self, timeout: Option<Duration>, want_write: bool) -> io::Result<()> {
-        let sockets = &self.sockets;
-        self.ready
-            .wait(timeout, want_write, |number| &sockets[number].udp)
+        self.poller.wait(&mut self.sockets, timeout, want_write)
     }
 
     /// Reads what is there, at most [`READS`] datagrams a socket, and returns how many it read. What it leaves ends the
     /// next wait at once, so that a loop can see to its timers in between.
     pub fn receive(&mut self, mut sink: impl FnMut(Received<'_>)) -> io::Result<usize> {
-        let sockets = &self.sockets;
-        let readable = self.ready.take_readable(|number| &sockets[number].udp)?;
-        let mut read = 0;
-        for &number in &readable {
-            read += self.receive_at(number, &mut sink)?;
+        if self.poller.readable.is_empty() {
+            self.poller.poll(&mut self.sockets, Some(Duration::ZERO))?;
         }
-        self.ready.give_back(readable);
-        Ok(read)
+        let before = self.counts.received;
+        let mut position = 0;
+        while let Some(&index) = self.poller.readable.get(position) {
+            if self.drain(index, &mut sink)? {
+                self.poller.readable.remove(position);
+            } else {
+                position += 1;
+            }
+        }
+        Ok(usize::try_from(self.counts.received - before).unwrap_or(usize::MAX))
     }
 
     /// What ends a wait from another thread.
     #[must_use]
     pub fn waker(&self) -> Waker {
-        self.ready.waker()
+        self.poller.waker()
     }
 
     /// What has been sent, received and lost so far.
@@ -243,23 +242,19 @@ impl Post {
     /// kernel's: once a second is often enough.
     #[must_use]
     pub fn kernel_drops(&self) -> u64 {
-        kernel_drops::kernel_drops(&self.inodes)
+        platform::kernel_drops(self.sockets.iter().map(|socket| &socket.udp))
     }
 
-    fn receive_at(
-        &mut self,
-        number: usize,
-        sink: &mut impl FnMut(Received<'_>),
-    ) -> io::Result<usize> {
-        let socket = &self.sockets[number];
-        let mut read = 0;
+    /// Reads up to [`READS`] datagrams from one socket. Returns whether the socket is now empty.
+    fn drain(&mut self, index: usize, sink: &mut impl FnMut(Received<'_>)) -> io::Result<bool> {
+        let socket = &self.sockets[index];
         for _ in 0..READS {
             let (length, source) = match socket.udp.recv_from(&mut self.buffer) {
                 Ok(received) => received,
                 Err(error) => match Meaning::of(&error) {
-                    Meaning::WouldBlock => break,
+                    Meaning::WouldBlock => return Ok(true),
                     Meaning::Bug => return Err(error),
-                    Meaning::Again => continue,
+                    Meaning::Again | Meaning::Icmp => continue,
                     _ => {
                         self.counts.receive_errors += 1;
                         continue;
@@ -268,7 +263,6 @@ impl Post {
             };
             let bytes = &self.buffer[..length.min(LONGEST)];
             let truncated = length > LONGEST;
-            read += 1;
             self.counts.received += 1;
             self.counts.bytes_received += bytes.len() as u64;
             self.counts.truncated += u64::from(truncated);
@@ -279,7 +273,7 @@ impl Post {
                 truncated,
             });
         }
-        Ok(read)
+        Ok(false)
     }
 
     fn find(&self, node: NodeId) -> Option<usize> {
@@ -301,7 +295,8 @@ impl fmt::Debug for Post {
 }
 
 impl Socket {
-    fn new(node: Option<NodeId>, udp: UdpSocket) -> io::Result<Self> {
+    fn new(node: Option<NodeId>, udp: std::net::UdpSocket) -> io::Result<Self> {
+        let udp = UdpSocket::from_std(udp);
         let address = udp.local_addr()?;
         Ok(Socket { node, udp, address })
     }

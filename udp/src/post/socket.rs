@@ -1,19 +1,19 @@
-//! How sockets are made: non-blocking, never connected, with large buffers, and never fragmented by IP.
+//! How sockets are made: non-blocking, never connected, and with large buffers.
 
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr, SocketAddrV6, UdpSocket};
 
 use rustix::io::Errno;
-use rustix::net::sockopt::{
-    Ipv4PathMtuDiscovery, Ipv6PathMtuDiscovery, set_ip_mtu_discover, set_ipv6_mtu_discover,
-};
 use socket2::{Domain, Protocol, SockAddr, Socket, Type};
 
-use super::interface::interface_of;
+use crate::platform;
 
 /// Bytes that are asked for each socket's receive buffer, and for its send buffer.
 pub const BUFFER: u32 = 4 * 1024 * 1024;
+
+/// Smallest buffer size that is requested, in bytes. Below it, the system default applies.
+const MIN_BUFFER: usize = 64 * 1024;
 
 /// Group sends stay in the local network.
 const GROUP_HOPS: u32 = 1;
@@ -54,8 +54,7 @@ pub(super) fn group_socket(
     local: impl Iterator<Item = IpAddr>,
 ) -> io::Result<UdpSocket> {
     let socket = prepared(group)?;
-    socket.set_reuse_address(true)?;
-    socket.bind(&SockAddr::from(group))?;
+    platform::bind_multicast(&socket, group)?;
     for interface in local.collect::<BTreeSet<_>>() {
         let joined = match (group.ip(), interface) {
             (IpAddr::V4(group), IpAddr::V4(interface)) => {
@@ -98,25 +97,67 @@ fn prepared(address: SocketAddr) -> io::Result<Socket> {
     let domain = Domain::for_address(address);
     let socket = Socket::new(domain, Type::DGRAM, Some(Protocol::UDP))?;
     socket.set_nonblocking(true)?;
-    // The kernel gives what it may and says nothing: the counts tell.
-    socket.set_recv_buffer_size(BUFFER as usize)?;
-    socket.set_send_buffer_size(BUFFER as usize)?;
-    // PROBE rather than DO: a forged "fragmentation needed" must not silence a sender. And a socket hears the groups
-    // that it has joined itself, not those of other programs.
+    set_buffer_size(|bytes| socket.set_recv_buffer_size(bytes));
+    set_buffer_size(|bytes| socket.set_send_buffer_size(bytes));
     if address.is_ipv6() {
         socket.set_only_v6(true)?;
-        set_ipv6_mtu_discover(&socket, Ipv6PathMtuDiscovery::PROBE)?;
-        socket.set_multicast_all_v6(false)?;
-    } else {
-        set_ip_mtu_discover(&socket, Ipv4PathMtuDiscovery::PROBE)?;
-        socket.set_multicast_all_v4(false)?;
     }
+    platform::tune_socket(&socket, address)?;
     Ok(socket)
+}
+
+/// Requests [`BUFFER`] bytes and halves the request until it is accepted. Linux clamps a size that
+/// exceeds its limit, but macOS rejects it.
+fn set_buffer_size(mut set: impl FnMut(usize) -> io::Result<()>) {
+    let mut bytes = BUFFER as usize;
+    while set(bytes).is_err() && bytes > MIN_BUFFER {
+        bytes /= 2;
+    }
+}
+
+/// Returns the index of the interface that has this address, or 0 (the kernel chooses) for `::`.
+fn interface_of(local: SocketAddrV6) -> io::Result<u32> {
+    if local.scope_id() != 0 || local.ip().is_unspecified() {
+        return Ok(local.scope_id());
+    }
+    if_addrs::get_if_addrs()?
+        .into_iter()
+        .find(|interface| interface.ip() == *local.ip())
+        .and_then(|interface| interface.index)
+        .ok_or_else(|| io::Error::other("no interface has this address"))
 }
 
 fn scope(address: SocketAddr) -> u32 {
     match address {
         SocketAddr::V4(_) => 0,
         SocketAddr::V6(address) => address.scope_id(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rejected_buffer_size_is_halved() {
+        let mut accepted = None;
+        set_buffer_size(|bytes| {
+            if bytes > 600_000 {
+                return Err(Errno::NOBUFS.into());
+            }
+            accepted = Some(bytes);
+            Ok(())
+        });
+        assert_eq!(accepted, Some(512 * 1024));
+    }
+
+    #[test]
+    fn an_address_identifies_its_interface() {
+        let local = |ip: &str, scope| SocketAddrV6::new(ip.parse().unwrap(), 1, 0, scope);
+        assert_eq!(interface_of(local("::1", 7)).unwrap(), 7);
+        assert!(interface_of(local("2001:db8::5747", 0)).is_err());
+        if UdpSocket::bind("[::1]:0").is_ok() {
+            assert_ne!(interface_of(local("::1", 0)).unwrap(), 0);
+        }
     }
 }

@@ -226,6 +226,46 @@ fn a_closed_port_is_silent() {
     }
 }
 
+/// Windows fails the next read after an ICMP "port unreachable". Other systems do that only for
+/// connected sockets, so this test connects one.
+#[test]
+fn an_icmp_error_does_not_hide_the_next_datagram() {
+    let mut post = pair(V4);
+    let (a, b) = (post.address(A).unwrap(), post.address(B).unwrap());
+    // B rejects datagrams from A while it is connected elsewhere.
+    post.sockets[1].udp.connect(at("127.0.0.1:9")).unwrap();
+    post.sockets[0].udp.connect(b).unwrap();
+    post.sockets[0].udp.send(b"rejected").unwrap();
+    post.wait(Some(Duration::from_millis(100)), false).unwrap();
+    post.sockets[1].udp.connect(a).unwrap();
+    post.sockets[1].udp.send(b"next").unwrap();
+    assert_eq!(hear(&mut post, 1), [(Some(A), b, b"next".to_vec(), false)]);
+    assert_eq!(post.counts().receive_errors, 0);
+}
+
+/// Runs the socket, event loop and host tests again with the fallbacks for macOS and Windows.
+#[test]
+#[cfg(target_os = "linux")]
+fn the_portable_fallbacks_pass_the_same_tests() {
+    let output = std::process::Command::new(std::env::current_exe().unwrap())
+        .args(["post::", "drive::", "host::"])
+        .args([
+            "--skip",
+            "the_portable_fallbacks",
+            "--skip",
+            "the_kernel_tells",
+        ])
+        .env("STORMGLASS_PORTABLE", "1")
+        .output()
+        .unwrap();
+    let report = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{report}");
+    assert!(
+        report.contains("a_closed_port_is_silent ... ok"),
+        "{report}"
+    );
+}
+
 /// Who floods one process must not keep another waiting, nor the timers of either.
 #[test]
 fn a_flooded_socket_does_not_keep_another_waiting() {
@@ -257,14 +297,14 @@ fn a_wait_for_room_ends_when_there_is_room() {
     let start = Instant::now();
     post.wait(Some(LONG), true).unwrap();
     // As if a send had found its socket full: it has room meanwhile, and the kernel says so once.
-    post.ready.note_full(0);
+    post.poller.note_full(0);
     post.wait(Some(LONG), true).unwrap();
     // As if a device had been full, of which the kernel never tells.
-    post.ready.note_device_full();
+    post.poller.note_device_full();
     post.wait(Some(LONG), true).unwrap();
     assert!(start.elapsed() < LONG);
     // Room is no reason to wake up for who does not ask.
-    post.ready.note_full(1);
+    post.poller.note_full(1);
     let start = Instant::now();
     post.wait(Some(Duration::from_millis(5)), false).unwrap();
     assert!(start.elapsed() >= Duration::from_millis(5));
@@ -298,15 +338,13 @@ fn a_group_send_reaches_all_loops_over_ipv4() {
 /// can be bound, by whatever address this host has, it must work.
 #[test]
 fn a_group_send_reaches_all_loops_over_ipv6() {
-    let table = std::fs::read_to_string("/proc/thread-self/net/if_inet6").unwrap_or_default();
-    for row in table.lines() {
-        let address = u128::from_str_radix(&row[..32], 16).unwrap();
-        let address = std::net::Ipv6Addr::from_bits(address);
-        if address.is_unicast_link_local() {
+    for interface in if_addrs::get_if_addrs().unwrap() {
+        let address = interface.ip();
+        if address.is_ipv4() || interface.is_link_local() {
             continue;
         }
         for group in ["[ff02::5747:1]:0", "[ff05::5747:1]:0"] {
-            let local = SocketAddr::new(address.into(), 0).to_string();
+            let local = SocketAddr::new(address, 0).to_string();
             let _refused_here = a_group_send_reaches_all_loops(&local, group);
         }
     }
@@ -324,6 +362,7 @@ fn a_group_of_a_link_needs_an_interface() {
 
 /// An overrun must be told from a lossy network: only the kernel knows of it.
 #[test]
+#[cfg(target_os = "linux")]
 fn the_kernel_tells_what_it_dropped() {
     let mut post = pair(V4);
     if std::fs::read_to_string("/proc/thread-self/net/udp").is_err() {

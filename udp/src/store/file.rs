@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::fs::{File, OpenOptions, TryLockError};
-use std::io;
-use std::os::unix::fs::FileExt;
+use std::io::{self, Read, Seek, SeekFrom};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -15,6 +14,7 @@ use redb::backends::FileBackend;
 use redb::{Builder, Database, StorageBackend};
 
 use super::error::{Failure, Within};
+use crate::platform;
 
 /// How much of a database is kept in memory, in bytes. It is written to far more than it is read.
 const CACHE: usize = 8 << 20;
@@ -34,7 +34,9 @@ pub(super) fn make(path: &Path) -> Within<File> {
 
 /// Makes a database in an empty file.
 pub(super) fn fill(file: File) -> Within<Database> {
+    // Wait for the lock, then let the backend take it; see `open`.
     lock(&file)?;
+    file.unlock()?;
     over(FileBackend::new(file)?)
 }
 
@@ -54,9 +56,19 @@ pub(super) fn open(path: &Path, checked: impl Fn(&Database) -> Within<()>) -> Wi
         _ => Failure::Io(error),
     })?;
     lock(&file)?;
-    look_at_head(&file)?;
-    // A handle of its own: one that is leaked below must not keep the lock.
-    let aside = Aside::of(File::open(path)?)?;
+    let verified = verify(&file, checked);
+    // Release the lock explicitly: `verify` may leak a handle that shares it. The backend then locks
+    // the file itself, which Windows refuses even to the handle that already holds the lock.
+    file.unlock()?;
+    verified?;
+    shielded(|| over(FileBackend::new(file)?))
+}
+
+/// Checks a locked database file without modifying it.
+fn verify(file: &File, checked: impl Fn(&Database) -> Within<()>) -> Within<()> {
+    look_at_head(file)?;
+    // Locks are mandatory on Windows, so a handle that was opened separately could not read.
+    let aside = Aside::of(file.try_clone()?)?;
     shielded(|| {
         let mut database = builder().create_with_backend(aside)?;
         // That it repaired what a crash has left is well; what cannot be repaired is an error.
@@ -66,8 +78,7 @@ pub(super) fn open(path: &Path, checked: impl Fn(&Database) -> Within<()>) -> Wi
             return Err(error.into());
         }
         checked(&database)
-    })?;
-    shielded(|| over(FileBackend::new(file)?))
+    })
 }
 
 /// The database takes what it reads for what it wrote, and panics if that makes no sense.
@@ -82,7 +93,7 @@ pub(super) fn sync_folder(path: &Path) -> Within<()> {
         Some(folder) if folder != Path::new("") => folder,
         _ => Path::new("."),
     };
-    Ok(File::open(folder)?.sync_all()?)
+    Ok(platform::sync_directory(folder)?)
 }
 
 fn builder() -> Builder {
@@ -113,7 +124,7 @@ fn lock(file: &File) -> Within<()> {
 ///
 /// Numbers are little-endian: at 12 the bytes of a page, at 16 the pages before each region, at 20 the pages of a full
 /// region, at 24 how many of those there are, at 28 the pages of the last one, which is not full.
-fn look_at_head(file: &File) -> Within<()> {
+fn look_at_head(mut file: &File) -> Within<()> {
     const MAGIC: &[u8] = b"redb\x1a\x0a\xa9\x0d\x0a";
     const PAGE: u64 = 4096;
     const REGION_PAGES: u64 = 1 << 20;
@@ -125,7 +136,8 @@ fn look_at_head(file: &File) -> Within<()> {
     if len < PAGE {
         return Err(Failure::damaged("its end is missing"));
     }
-    file.read_exact_at(&mut head, 0)?;
+    file.rewind()?;
+    file.read_exact(&mut head)?;
     if !head.starts_with(MAGIC) {
         return Err(Failure::damaged("it is no database"));
     }
@@ -213,15 +225,11 @@ impl Aside {
 
     /// A page as the file has it; behind its end are zeros.
     fn page(&self, number: u64) -> io::Result<Vec<u8>> {
-        let mut page = vec![0; usize::try_from(UNIT).expect("a page fits")];
-        let mut filled = 0;
-        while filled < page.len() {
-            let offset = number * UNIT + u64::try_from(filled).expect("a page fits");
-            match self.file.read_at(&mut page[filled..], offset)? {
-                0 => break,
-                more => filled += more,
-            }
-        }
+        let unit = usize::try_from(UNIT).expect("a page fits");
+        let (mut file, mut page) = (&self.file, Vec::with_capacity(unit));
+        file.seek(SeekFrom::Start(number * UNIT))?;
+        file.take(UNIT).read_to_end(&mut page)?;
+        page.resize(unit, 0);
         Ok(page)
     }
 }

@@ -1,7 +1,7 @@
 //! The variants of a file: what they are called, and what they change.
 
 use super::OwnedSet;
-use crate::format::declare::is_fit_for_a_folder;
+use crate::format::declare::{is_fit_for_a_folder, reserved_name_label};
 use crate::reader::context::Context;
 use crate::reader::place::Place;
 use crate::reader::problem::{Code, Problem};
@@ -61,7 +61,8 @@ pub(super) fn variants<'s>(
                 Code::S105,
                 entry.key_place,
                 &title,
-                "a text of letters, digits, `-`, `_`, `.`",
+                reserved_name_label(&entry.key)
+                    .unwrap_or("a text of letters, digits, `-`, `_`, `.`"),
             );
             continue;
         }

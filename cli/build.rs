@@ -1,0 +1,47 @@
+//! Lists the files of the scenario library, which the binary embeds.
+
+use std::error::Error;
+use std::fmt::Write as _;
+use std::io::Write as _;
+use std::path::Path;
+use std::{env, fs, io};
+
+const LIBRARY: &str = "../scenarios";
+
+fn main() -> Result<(), Box<dyn Error>> {
+    writeln!(io::stdout(), "cargo::rerun-if-changed={LIBRARY}")?;
+    let library = Path::new(LIBRARY);
+    let mut paths = Vec::new();
+    for topic in names(library)? {
+        if topic == "src" || !library.join(&topic).is_dir() {
+            continue;
+        }
+        // Subdirectories hold the failures that `check` saved, which are not part of the library.
+        let files = names(&library.join(&topic))?.into_iter();
+        let files = files.map(|file| format!("{topic}/{file}"));
+        paths.extend(files.filter(|path| is_text(&library.join(path))));
+    }
+    paths.sort();
+
+    let mut list = String::from("&[\n");
+    for path in paths {
+        writeln!(list, "    library_file!({path:?}),")?;
+    }
+    list.push(']');
+    let out = env::var_os("OUT_DIR").ok_or("cargo did not set OUT_DIR")?;
+    Ok(fs::write(Path::new(&out).join("library.rs"), list)?)
+}
+
+/// Returns the names in a directory, except hidden ones such as `.DS_Store`.
+fn names(directory: &Path) -> io::Result<Vec<String>> {
+    let mut names = Vec::new();
+    for entry in fs::read_dir(directory)? {
+        names.extend(entry?.file_name().into_string());
+    }
+    names.retain(|name| !name.starts_with('.'));
+    Ok(names)
+}
+
+fn is_text(path: &Path) -> bool {
+    fs::read_to_string(path).is_ok()
+}

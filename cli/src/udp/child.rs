@@ -1,0 +1,49 @@
+//! `stormglass udp child`: the hidden command that `udp run --processes` starts for each node.
+
+use std::io::{self, BufReader};
+use std::path::PathBuf;
+
+use clap::Args;
+use cluster::run_child;
+use scenarios::registry::Registry;
+
+use super::signals::Signals;
+use crate::args::Overriding;
+use crate::exit::Exit;
+use crate::out::Out;
+use crate::plan;
+
+/// Arguments that select the scenario. The parent sends everything else on standard input.
+#[derive(Clone, Debug, Args)]
+pub struct ChildArgs {
+    /// Scenario file
+    pub file: PathBuf,
+    /// Overrides
+    #[command(flatten)]
+    pub overriding: Overriding,
+    /// Run directory
+    #[arg(long)]
+    pub out: PathBuf,
+}
+
+/// Runs one node under the control of the parent process, which also reports its errors.
+pub fn child(out: Out, registry: &Registry, args: &ChildArgs) -> Exit {
+    let files = std::slice::from_ref(&args.file);
+    let planned = match plan::plan(out, registry, files, &args.overriding) {
+        Ok((_, planned)) => planned,
+        Err(exit) => return exit,
+    };
+    let [planned] = planned.as_slice() else {
+        out.complain("error: a node runs one scenario or one variant");
+        return Exit::Usage;
+    };
+    let result = run_child(
+        &planned.scenario,
+        &planned.file,
+        &args.out,
+        &Signals::listen().stop,
+        BufReader::new(io::stdin()),
+        io::stdout(),
+    );
+    result.map_or(Exit::Io, |()| Exit::Held)
+}

@@ -1,0 +1,99 @@
+//! Linux-only optimizations and statistics. Each has a fallback in the parent module.
+
+use std::fs;
+use std::io;
+use std::net::SocketAddr;
+use std::num::NonZeroU64;
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use mio::Poll;
+use mio::net::UdpSocket;
+use rustix::event::{PollFd, PollFlags, Timespec};
+use rustix::io::Errno;
+use rustix::net::sockopt::{
+    Ipv4PathMtuDiscovery, Ipv6PathMtuDiscovery, set_ip_mtu_discover, set_ipv6_mtu_discover,
+};
+use socket2::Socket;
+
+/// The kernel's UDP socket tables for this thread's network namespace.
+const TABLES: [&str; 2] = ["/proc/thread-self/net/udp", "/proc/thread-self/net/udp6"];
+
+/// Returns false if the environment selects the portable fallbacks.
+pub(super) fn is_enabled() -> bool {
+    static ENABLED: LazyLock<bool> =
+        LazyLock::new(|| std::env::var_os("STORMGLASS_PORTABLE").is_none());
+    *ENABLED
+}
+
+/// Waits on the epoll descriptor with `ppoll`, whose timeout has nanosecond resolution.
+pub(super) fn short_wait(poll: &Poll, timeout: Duration) -> io::Result<()> {
+    let timeout = Timespec::try_from(timeout).map_err(io::Error::other)?;
+    let epoll = PollFd::new(poll.registry(), PollFlags::IN);
+    match rustix::event::poll(&mut [epoll], Some(&timeout)) {
+        Ok(_) | Err(Errno::INTR) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Lowers this thread's timer slack from the default of 50 µs to 1 µs.
+pub(super) fn reduce_timer_slack() {
+    // A failure only makes timers less accurate.
+    let _ = rustix::thread::set_current_timer_slack(NonZeroU64::new(1_000));
+}
+
+/// Disables IP fragmentation, and delivery of multicast groups that other sockets joined.
+pub(super) fn tune_socket(socket: &Socket, address: SocketAddr) -> io::Result<()> {
+    // PROBE rather than DO: a forged "fragmentation needed" must not silence a sender.
+    if address.is_ipv6() {
+        set_ipv6_mtu_discover(socket, Ipv6PathMtuDiscovery::PROBE)?;
+        socket.set_multicast_all_v6(false)
+    } else {
+        set_ip_mtu_discover(socket, Ipv4PathMtuDiscovery::PROBE)?;
+        socket.set_multicast_all_v4(false)
+    }
+}
+
+/// Sums the `drops` column of the kernel's socket tables over these sockets.
+pub(super) fn kernel_drops<'a>(sockets: impl Iterator<Item = &'a UdpSocket>) -> u64 {
+    let inodes: Vec<u64> = sockets
+        .filter_map(|socket| Some(rustix::fs::fstat(socket).ok()?.st_ino))
+        .collect();
+    let drops = |path| fs::read_to_string(path).map_or(0, |table| drops_in(&table, &inodes));
+    TABLES.into_iter().map(drops).sum()
+}
+
+fn drops_in(table: &str, inodes: &[u64]) -> u64 {
+    let ours = table.lines().skip(1).filter_map(row);
+    ours.filter(|(inode, _)| inodes.contains(inode))
+        .map(|(_, drops)| drops)
+        .sum()
+}
+
+/// Inode and drops of one row.
+fn row(line: &str) -> Option<(u64, u64)> {
+    let mut columns = line.split_ascii_whitespace();
+    let inode = columns.nth(9)?.parse().ok()?;
+    let drops = columns.nth(2)?.parse().ok()?;
+    Some((inode, drops))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Columns as Linux prints them, so that a wrong count of columns is found without provoking drops.
+    const TABLE: &str = "\
+   sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode ref pointer drops
+  309: 0100007F:9C41 00000000:0000 07 00000000:00001E00 00:00000000 00000000     0        0 44161 2 00000000b6f4a2d1 17
+  310: 0100007F:9C42 00000000:0000 07 00000000:00000000 00:00000000 00000000     0        0 44162 2 00000000b6f4a2d2 4
+  311: 0100007F:9C43 00000000:0000 07 00000000:00000000 00:00000000 00000000     0        0 44163 2 00000000b6f4a2d3 100
+";
+
+    #[test]
+    fn adds_up_the_drops_of_our_sockets() {
+        assert_eq!(drops_in(TABLE, &[44161, 44162]), 21);
+        assert_eq!(drops_in(TABLE, &[1]), 0);
+        assert_eq!(drops_in("", &[44161]), 0);
+    }
+}
