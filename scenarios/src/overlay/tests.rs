@@ -722,3 +722,100 @@ fn generated_overlays_are_the_golden_ones() {
     }
     assert!(table == golden, "the whole table:\n{table}");
 }
+
+/// Concatenates `piece(0)` to `piece(count - 1)`.
+fn repeated(count: usize, piece: impl Fn(usize) -> String) -> String {
+    (0..count).map(piece).collect()
+}
+
+fn file_error(text: &str) -> String {
+    read_file(text, None).map(drop).unwrap_err().to_string()
+}
+
+#[test]
+fn gml_nesting_is_limited() {
+    let nested = |depth| format!("graph [\n{}{}]", "a [ ".repeat(depth), "] ".repeat(depth));
+    assert!(read_file(&nested(64), None).is_ok());
+    for depth in [65, 200_000] {
+        assert_eq!(
+            file_error(&nested(depth)),
+            "line 2: lists are nested more than 64 levels deep; check for a missing `]`"
+        );
+    }
+}
+
+#[test]
+fn deeply_nested_dot_and_graphml_are_read() {
+    let nested = |open: &str, close: &str| open.repeat(200_000) + &close.repeat(200_000);
+    let dot = format!("graph {{ {} a -- b }}", nested("{", "}"));
+    assert_eq!(edges_of(&dot).0, [(0, 1)]);
+    let graphml = format!(
+        "<graphml><graph>{}</graph></graphml>",
+        nested("<a>", "</a>")
+    );
+    assert_eq!(edges_of(&graphml).0, []);
+}
+
+#[test]
+fn dot_group_expansion_is_limited() {
+    let group = |size| format!("{{{}}}", repeated(size, |index| format!("n{index} ")));
+    assert_eq!(
+        file_error(&format!("graph {{\n{0} -- {0} }}", group(15_000))),
+        "line 2: edges between groups (here 15000 × 15000 nodes) expand to more than 1000000 edges; \
+         use smaller groups or list the edges individually"
+    );
+    let statements = format!("{0} -- {0}\n", group(600)).repeat(3);
+    assert!(
+        file_error(&format!("graph {{ {statements} }}"))
+            .starts_with("line 3: edges between groups")
+    );
+}
+
+#[test]
+fn dot_groups_number_nodes_like_individual_edges() {
+    assert_eq!(
+        edges_of("digraph { {a b} -> {c d}; {} -> e }"),
+        edges_of("digraph { a -> c; a -> d; b -> c; b -> d }")
+    );
+}
+
+#[test]
+fn long_names_are_not_processed_once_per_edge() {
+    let (long, count) = ("x".repeat(1 << 20), 50_000);
+    let targets = repeated(count, |index| format!("{index} "));
+    let dot = format!("graph {{ {long} -- {{{targets}}} }}");
+    assert_eq!(edges_of(&dot).0.len(), count);
+
+    let rows = repeated(count, |index| format!("hub,{index},1\n"));
+    assert_eq!(edges_of(&format!("from,to,{long}\n{rows}")).0.len(), count);
+
+    let edges = "<edge source='a' target='b'><data key='k'>1</data></edge>".repeat(count);
+    let graphml = format!(
+        "<graphml><key id='k' attr.name='weight{long}'/><graph><node id='a'/><node id='b'/>{edges}</graph></graphml>"
+    );
+    assert_eq!(edges_of(&graphml).0, [(0, 1)]);
+}
+
+#[test]
+fn a_wide_header_is_not_searched_once_per_cell() {
+    let header = repeated(200_000, |index| format!(",c{index}"));
+    let text = format!("from,to{header}\n{}", "0,1\n".repeat(200_000));
+    assert_eq!(edges_of(&text).0, [(0, 1)]);
+}
+
+#[test]
+fn graphml_attributes_namespaces_and_entities_are_limited() {
+    let attributes = repeated(200_000, |index| format!(" a{index}='>'"));
+    assert_eq!(
+        file_error(&format!("<graphml>\n<graph{attributes}/></graphml>")),
+        "line 2: an element has more than 256 attributes; move the values into `<data>` elements"
+    );
+    let elements = repeated(50_000, |index| format!("<a xmlns:p{index} = \"u\">\n"));
+    assert_eq!(
+        file_error(&format!("<graphml>{elements}")),
+        "line 65: more than 64 namespace prefixes are declared; remove the unused `xmlns:` attributes"
+    );
+    let entities =
+        "<!DOCTYPE graphml [<!ENTITY a 'aa'><!ENTITY b '&a;&a;'>]><graphml>&b;</graphml>";
+    assert!(file_error(entities).contains("DTD"));
+}

@@ -1,8 +1,14 @@
 //! DOT, the language of Graphviz: `graph { a -- b [weight=3] }`, `digraph { a -> b -> {c d} }`. Subgraphs are read as if their
 //! brackets were not there, but for those at the end of an edge.
 
+use std::collections::BTreeSet;
+
 use super::words::{Word, words};
 use super::{Impossible, Listed, at, is_weight, shown, weight};
+
+/// Maximum number of edges that statements such as `{a b} -- {c d}` may expand to in one file. The expansion is quadratic in the
+/// file size, so it has a lower limit than edges that are listed individually.
+const EXPANDED_EDGES_MAX: usize = 1_000_000;
 
 /// Does the text look like DOT?
 pub(super) fn is_it(text: &str) -> bool {
@@ -28,11 +34,13 @@ pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
     let open = words.iter().position(|word| word.is("{")).unwrap_or(0);
     let mut at_word = open + 1;
     let mut depth = 1;
+    let source_groups = source_groups(&words);
+    let mut expanded = 0;
     while let Some(word) = words.get(at_word) {
         at_word += 1;
-        if word.is("{") && is_end_of_edge(&words[at_word..]) {
+        if source_groups.contains(&(at_word - 1)) {
             at_word -= 1;
-            statement(&words, &mut at_word, &mut listed)?;
+            statement(&words, &mut at_word, &mut listed, &mut expanded)?;
         } else if word.is("{") {
             depth += 1;
         } else if word.is("}") {
@@ -49,15 +57,21 @@ pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
             at_word += 2;
         } else if !(word.is(";") || word.is(",")) {
             at_word -= 1;
-            statement(&words, &mut at_word, &mut listed)?;
+            statement(&words, &mut at_word, &mut listed, &mut expanded)?;
         }
     }
     let line = words.last().map_or(1, |word| word.line);
     Err(at(line, "the graph has no end, expected `}`"))
 }
 
-/// A node, or a chain of edges, with what is said of it.
-fn statement(words: &[Word], at_word: &mut usize, listed: &mut Listed) -> Result<(), Impossible> {
+/// Parses a node or a chain of edges with its attributes. `expanded` counts toward [`EXPANDED_EDGES_MAX`].
+fn statement(
+    words: &[Word],
+    at_word: &mut usize,
+    listed: &mut Listed,
+    expanded: &mut usize,
+) -> Result<(), Impossible> {
+    let line = words[*at_word].line;
     let mut chain = vec![end(words, at_word)?];
     while words
         .get(*at_word)
@@ -72,15 +86,25 @@ fn statement(words: &[Word], at_word: &mut usize, listed: &mut Listed) -> Result
         .filter_map(|(key, text)| Some((is_weight(key)?, key, text)));
     let weight = best.min().and_then(|(_, key, text)| weight(key, text));
     match &chain[..] {
-        [alone] => alone.iter().for_each(|node| listed.node(node)),
+        [alone] => {
+            for node in alone {
+                listed.node(node);
+            }
+        }
         chain => {
             for ends in chain.windows(2) {
-                for (from, to) in ends[0]
-                    .iter()
-                    .flat_map(|from| ends[1].iter().map(move |to| (from, to)))
-                {
-                    listed.edge(from, to, weight);
+                let (sources, targets) = (ends[0].len(), ends[1].len());
+                if sources > 1 && targets > 1 {
+                    *expanded = expanded.saturating_add(sources.saturating_mul(targets));
                 }
+                if *expanded > EXPANDED_EDGES_MAX {
+                    let problem = format!(
+                        "edges between groups (here {sources} × {targets} nodes) expand to more than {EXPANDED_EDGES_MAX} edges; \
+                         use smaller groups or list the edges individually"
+                    );
+                    return Err(at(line, problem));
+                }
+                listed.all_edges(&ends[0], &ends[1], weight);
             }
         }
     }
@@ -112,15 +136,21 @@ fn end(words: &[Word], at_word: &mut usize) -> Result<Vec<String>, Impossible> {
     Ok(nodes)
 }
 
-/// Do these brackets, of which the first is open, end before an arrow?
-fn is_end_of_edge(inside: &[Word]) -> bool {
-    let mut depth = 1;
-    let close = inside.iter().position(|word| {
-        depth += i32::from(word.is("{")) - i32::from(word.is("}"));
-        depth == 0
-    });
-    let next = close.and_then(|close| inside.get(close + 1));
-    next.is_some_and(|word| word.is("--") || word.is("->"))
+/// Returns the index of every `{` whose matching `}` is followed by an edge operator.
+fn source_groups(words: &[Word]) -> BTreeSet<usize> {
+    let (mut open, mut groups) = (Vec::new(), BTreeSet::new());
+    for (index, word) in words.iter().enumerate() {
+        if word.is("{") {
+            open.push(index);
+        } else if word.is("}")
+            && let Some(start) = open.pop()
+            && let Some(next) = words.get(index + 1)
+            && (next.is("--") || next.is("->"))
+        {
+            groups.insert(start);
+        }
+    }
+    groups
 }
 
 fn name(word: &Word) -> Result<String, Impossible> {

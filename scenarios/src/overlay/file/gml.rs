@@ -3,6 +3,9 @@
 use super::words::{Word, words};
 use super::{Impossible, Listed, at, is_weight, weight};
 
+/// Maximum nesting depth of lists inside `graph`. Bounds the parser's recursion.
+const DEPTH_MAX: u32 = 64;
+
 /// Does the text look like GML? Before the graph may stand who made it.
 pub(super) fn is_it(text: &str) -> bool {
     let start: String = text.chars().take(10_000).collect();
@@ -21,7 +24,7 @@ pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
         if word.is("]") {
             return Ok(listed);
         }
-        let fields = value(&words, &mut at_word)?;
+        let fields = value(&words, &mut at_word, 0)?;
         let field = |name: &str| {
             let mut all = fields.iter();
             all.find(|(key, _)| key.eq_ignore_ascii_case(name))
@@ -31,7 +34,7 @@ pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
             listed.directed = fields.first().is_some_and(|(_, text)| text == "1");
         } else if word.is("node") {
             let id = field("id").ok_or_else(|| at(word.line, "a node without `id`"))?;
-            listed.node(id);
+            listed.node(&id);
         } else if word.is("edge") {
             let end = |name| {
                 field(name).ok_or_else(|| at(word.line, format!("an edge without `{name}`")))
@@ -40,7 +43,7 @@ pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
                 .iter()
                 .filter_map(|(key, text)| Some((is_weight(key)?, key, text)));
             let weight = best.min().and_then(|(_, key, text)| weight(key, text));
-            listed.edge(end("source")?, end("target")?, weight);
+            listed.edge(&end("source")?, &end("target")?, weight);
         }
     }
     let line = words.last().map_or(1, |word| word.line);
@@ -48,7 +51,11 @@ pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
 }
 
 /// What follows a key: one value under the key itself, or the fields of a list. Lists inside are passed over.
-fn value(words: &[Word], at_word: &mut usize) -> Result<Vec<(String, String)>, Impossible> {
+fn value(
+    words: &[Word],
+    at_word: &mut usize,
+    depth: u32,
+) -> Result<Vec<(String, String)>, Impossible> {
     let key = &words[*at_word];
     let Some(next) = words.get(*at_word + 1) else {
         return Err(at(key.line, "a key without a value"));
@@ -57,6 +64,11 @@ fn value(words: &[Word], at_word: &mut usize) -> Result<Vec<(String, String)>, I
     if !next.is("[") {
         return Ok(vec![(key.text.clone(), next.text.clone())]);
     }
+    if depth == DEPTH_MAX {
+        let problem =
+            format!("lists are nested more than {DEPTH_MAX} levels deep; check for a missing `]`");
+        return Err(at(next.line, problem));
+    }
     let mut fields = Vec::new();
     while let Some(word) = words.get(*at_word) {
         if word.is("]") {
@@ -64,7 +76,7 @@ fn value(words: &[Word], at_word: &mut usize) -> Result<Vec<(String, String)>, I
             return Ok(fields);
         }
         let is_list = words.get(*at_word + 1).is_some_and(|next| next.is("["));
-        let inner = value(words, at_word)?;
+        let inner = value(words, at_word, depth + 1)?;
         if !is_list {
             fields.extend(inner);
         }

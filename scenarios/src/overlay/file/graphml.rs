@@ -4,11 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roxmltree::{Document, Node};
 
-use super::{Impossible, Listed, at, is_weight, shown, weight};
+use super::{Impossible, Listed, WeightFormat, at, is_weight, shown};
+
+/// Maximum number of attributes on one element.
+const ATTRIBUTES_MAX: usize = 256;
+/// Maximum number of distinct namespace prefixes in a document.
+const PREFIXES_MAX: usize = 64;
 
 /// `roxmltree` reads it: a few thousand lines over `memchr`, with positions, without recursion, and it refuses the
 /// document types by which a small file can grow large.
 pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
+    check_limits(text)?;
     let document = Document::parse(text).map_err(|error| {
         let said = error.to_string();
         let place = format!(" at {}", error.pos());
@@ -59,13 +65,14 @@ pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
     let names = root
         .children()
         .filter_map(|key| Some((key.attribute("id")?, key.attribute("attr.name")?)));
-    let names: BTreeMap<&str, &str> = names.collect();
+    let weight_key = |name| Some((is_weight(name)?, name, WeightFormat::of(name)));
+    let keys: BTreeMap<_, _> = names.map(|(id, name)| (id, weight_key(name))).collect();
     for edge in children(graph, "edge") {
-        let end = |attribute_name| -> Result<String, Impossible> {
+        let end = |attribute_name| -> Result<&str, Impossible> {
             let name =
                 attribute(edge, attribute_name).map_err(|problem| at(line(edge), problem))?;
             if known.contains(name) {
-                return Ok(name.to_owned());
+                return Ok(name);
             }
             let problem = format!(
                 "{attribute_name} `{}`, expected the id of a `<node>`",
@@ -74,13 +81,62 @@ pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
             Err(at(line(edge), problem))
         };
         let said = children(edge, "data").filter_map(|data| {
-            let name = names.get(data.attribute("key")?)?;
-            Some((is_weight(name)?, *name, data.text()?))
+            let (rank, name, format) = (*keys.get(data.attribute("key")?)?)?;
+            Some((rank, name, data.text()?, format))
         });
-        let weight = said.min().and_then(|(_, name, text)| weight(name, text));
+        let best = said.min_by_key(|(rank, name, text, _)| (*rank, *name, *text));
+        let weight = best.and_then(|(.., text, format)| format.parse(text));
         listed.edge(end("source")?, end("target")?, weight);
     }
     Ok(listed)
+}
+
+/// Rejects documents on which `roxmltree` needs quadratic time or memory. It compares all pairs of attributes of an element, and
+/// copies every prefix in scope into each element that declares a namespace.
+fn check_limits(text: &str) -> Result<(), Impossible> {
+    let mut prefixes = BTreeSet::new();
+    let mut line: u32 = 1;
+    // `<` cannot occur inside a tag, not even in an attribute value.
+    for piece in text.split('<') {
+        let mut rest = if piece.starts_with(['!', '?']) {
+            ""
+        } else {
+            piece
+        };
+        let mut attributes = 0;
+        while let Some((name, after)) = next_attribute(rest) {
+            (rest, attributes) = (after, attributes + 1);
+            prefixes.extend(name.strip_prefix("xmlns:"));
+            if attributes > ATTRIBUTES_MAX {
+                let problem = format!(
+                    "an element has more than {ATTRIBUTES_MAX} attributes; move the values into `<data>` elements"
+                );
+                return Err(at(line, problem));
+            }
+            if prefixes.len() > PREFIXES_MAX {
+                let problem = format!(
+                    "more than {PREFIXES_MAX} namespace prefixes are declared; remove the unused `xmlns:` attributes"
+                );
+                return Err(at(line, problem));
+            }
+        }
+        let newlines = u32::try_from(piece.matches('\n').count());
+        line = line.saturating_add(newlines.unwrap_or(u32::MAX));
+    }
+    Ok(())
+}
+
+/// Returns the name of the next attribute in the remainder of a tag, and the text after its value.
+fn next_attribute(tag: &str) -> Option<(&str, &str)> {
+    let (before, quoted) = tag.split_at(tag.find(['"', '\'', '>'])?);
+    let quote = quoted.chars().next().filter(|quote| *quote != '>')?;
+    let (_, after) = quoted[1..].split_once(quote)?;
+    let name = before
+        .split('=')
+        .next()?
+        .split_ascii_whitespace()
+        .next_back()?;
+    Some((name, after))
 }
 
 fn children<'a, 'input>(

@@ -1,6 +1,8 @@
 //! Lists of edges: `a b` in a line, or a table whose columns are separated by commas, semicolons or tabs, with a head or without.
 
-use super::{Impossible, Listed, at, is_weight, shown, weight};
+use std::collections::BTreeSet;
+
+use super::{Impossible, Listed, WeightFormat, at, is_weight, shown};
 
 /// What the ends of an edge are called in the head of a table.
 const FROM: [&str; 8] = [
@@ -22,8 +24,7 @@ const TO: [&str; 9] = [
 struct Columns {
     from: usize,
     to: usize,
-    /// With its name.
-    weight: Option<(usize, String)>,
+    weight: Option<(usize, WeightFormat)>,
 }
 
 /// Reads a list. A line with one name is a node that may have no edge; `#` begins a comment, as does `%` at the start of a line.
@@ -32,7 +33,7 @@ pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
     let mut columns = Columns {
         from: 0,
         to: 1,
-        weight: Some((2, String::new())),
+        weight: Some((2, WeightFormat::of(""))),
     };
     let first = text
         .lines()
@@ -52,24 +53,24 @@ pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
         }
         if std::mem::take(&mut is_first)
             && let Some(head) = head(&cells)
-            && !text
-                .lines()
-                .skip(line as usize)
-                .any(|later| names(later, &cells))
+            && !mentions_any(text.lines().skip(line as usize), &cells)
         {
             columns = head;
             continue;
         }
         let cell = |place: usize| cells.get(place).copied().filter(|cell| !cell.is_empty());
         match (cell(columns.from), cell(columns.to)) {
-            (Some(node), None) if cells.len() == 1 => listed.node(node),
+            (Some(node), None) if cells.len() == 1 => {
+                listed.node(node);
+            }
             (Some(from), Some(to)) => {
                 let column = columns.weight.as_ref();
-                let column = column.and_then(|(place, name)| Some((name.as_str(), cell(*place)?)));
-                let said = column.or(said);
+                let column = column.and_then(|(index, format)| Some((*format, cell(*index)?)));
+                let said =
+                    column.or_else(|| said.map(|(name, text)| (WeightFormat::of(name), text)));
                 let weight = match said {
                     None => None,
-                    Some((name, text)) => Some(weight(name, text).ok_or_else(|| {
+                    Some((format, text)) => Some(format.parse(text).ok_or_else(|| {
                         let problem = format!(
                             "`{}` after two nodes, expected a weight: a number or a time from 0 on",
                             shown(text)
@@ -92,12 +93,13 @@ fn without_comment(line: &str) -> &str {
     }
 }
 
-/// Is one of these names an end of the edge in this line? Then the line in which they stood first is no head.
-fn names(line: &str, first: &[&str]) -> bool {
-    let cells = without_comment(line).split([',', ';', '\t', ' ']);
-    cells
+/// Returns whether a cell of the first line appears again in `lines`, in which case the first line is an edge and not a header.
+fn mentions_any<'t>(lines: impl Iterator<Item = &'t str>, first: &[&str]) -> bool {
+    let first: BTreeSet<&str> = first.iter().copied().collect();
+    lines
+        .flat_map(|line| without_comment(line).split([',', ';', '\t', ' ']))
         .map(unquoted)
-        .any(|cell| !cell.is_empty() && first.contains(&cell))
+        .any(|cell| !cell.is_empty() && first.contains(cell))
 }
 
 /// A line as networkx writes it, `1 2 {'weight': 3}`: what comes before the bracket, and the best weight in it.
@@ -140,6 +142,6 @@ fn head(cells: &[&str]) -> Option<Columns> {
     // A single column beside the ends is the weight, whatever its name.
     let only = (0..cells.len()).find(|place| cells.len() == 3 && ![from, to].contains(place));
     let weight = weights.min().map(|(_, place)| place).or(only);
-    let weight = weight.map(|place| (place, cells[place].to_owned()));
+    let weight = weight.map(|place| (place, WeightFormat::of(cells[place])));
     Some(Columns { from, to, weight })
 }

@@ -41,22 +41,17 @@ pub enum Weight {
 /// What a reader has found in a text.
 #[derive(Debug, Default)]
 struct Listed {
-    /// In the order in which they appear.
-    said: Vec<Said>,
+    /// Each node's name and its index in order of first appearance.
+    indices: BTreeMap<String, usize>,
+    edges: Vec<Edge>,
     directed: bool,
 }
 
-#[derive(Debug)]
-enum Said {
-    /// A node by itself: those of edges need not be named before.
-    Node(String),
-    Edge(Edge),
-}
-
+/// An edge between two node indices. Edges do not copy names, because a short DOT file can use a long name in many edges.
 #[derive(Debug)]
 struct Edge {
-    from: String,
-    to: String,
+    from: usize,
+    to: usize,
     weight: Option<Weight>,
 }
 
@@ -95,25 +90,43 @@ impl GraphFile {
 }
 
 impl Listed {
-    fn node(&mut self, name: impl Into<String>) {
-        self.said.push(Said::Node(name.into()));
+    /// Adds a node unless it exists, and returns its index.
+    fn node(&mut self, name: &str) -> usize {
+        if let Some(index) = self.indices.get(name) {
+            return *index;
+        }
+        let index = self.indices.len();
+        self.indices.insert(name.to_owned(), index);
+        index
     }
 
-    fn edge(&mut self, from: impl Into<String>, to: impl Into<String>, weight: Option<Weight>) {
-        let (from, to) = (from.into(), to.into());
-        self.said.push(Said::Edge(Edge { from, to, weight }));
+    fn edge(&mut self, from: &str, to: &str, weight: Option<Weight>) {
+        let (from, to) = (self.node(from), self.node(to));
+        self.edges.push(Edge { from, to, weight });
     }
 
-    fn edges(&self) -> impl Iterator<Item = &Edge> {
-        self.said.iter().filter_map(|said| match said {
-            Said::Node(_) => None,
-            Said::Edge(edge) => Some(edge),
-        })
+    /// Adds an edge from every source to every target.
+    fn all_edges(&mut self, sources: &[String], targets: &[String], weight: Option<Weight>) {
+        let (Some(first), [_, ..]) = (sources.first(), targets) else {
+            return;
+        };
+        // Nodes are indexed as if the edges were listed one by one.
+        self.node(first);
+        let targets: Vec<usize> = targets.iter().map(|name| self.node(name)).collect();
+        for source in sources {
+            let from = self.node(source);
+            let edges = targets.iter().map(|&to| Edge { from, to, weight });
+            self.edges.extend(edges);
+        }
     }
 
     fn graph(self, nodes: Option<u32>) -> Result<GraphFile, Impossible> {
-        within_bounds(self.edges().count() as u64)?;
-        let numbers = self.numbers();
+        within_bounds(self.edges.len() as u64)?;
+        let mut names = vec![""; self.indices.len()];
+        for (name, index) in &self.indices {
+            names[*index] = name;
+        }
+        let numbers = numbers(&names);
         let count = u32::try_from(numbers.len()).unwrap_or(u32::MAX);
         if let Some(nodes) = nodes.filter(|nodes| *nodes != count) {
             let s = if count == 1 { "" } else { "s" };
@@ -125,10 +138,10 @@ impl Listed {
         let (mut loops, mut again) = (Vec::new(), Vec::new());
         let mut pairs = BTreeSet::new();
         let mut weights = BTreeMap::new();
-        for Edge { from, to, weight } in self.edges() {
-            let (a, b) = (numbers[from.as_str()], numbers[to.as_str()]);
+        for edge @ Edge { from, to, weight } in &self.edges {
+            let (a, b) = (numbers[*from], numbers[*to]);
             if a == b {
-                loops.push(shown(from));
+                loops.push(edge);
                 continue;
             }
             let pair = match self.directed {
@@ -136,7 +149,7 @@ impl Listed {
                 false => (a.min(b), a.max(b)),
             };
             if !pairs.insert(pair) {
-                again.push(format!("{}-{}", shown(from), shown(to)));
+                again.push(edge);
                 continue;
             }
             if let Some(weight) = weight {
@@ -153,11 +166,13 @@ impl Listed {
         let notes = [
             left_out(
                 &loops,
+                |edge| shown(names[edge.from]),
                 "an edge from a node to itself",
                 "edges from nodes to themselves",
             ),
             left_out(
                 &again,
+                |edge| format!("{}-{}", shown(names[edge.from]), shown(names[edge.to])),
                 "an edge that was there before",
                 "edges that were there before",
             ),
@@ -168,49 +183,45 @@ impl Listed {
             notes: notes.into_iter().flatten().collect(),
         })
     }
-
-    /// The numbers of the nodes: those that they are called by, `0` or `n0`, if they are called so; numbers of another kind in their
-    /// order; else the order in which they appear.
-    fn numbers(&self) -> BTreeMap<&str, NodeId> {
-        let said = self.said.iter().flat_map(|said| match said {
-            Said::Node(name) => [Some(name), None],
-            Said::Edge(edge) => [Some(&edge.from), Some(&edge.to)],
-        });
-        let mut known = BTreeSet::new();
-        let mut names: Vec<&str> = Vec::new();
-        for name in said.flatten() {
-            if known.insert(name.as_str()) {
-                names.push(name);
-            }
-        }
-        for prefix in ["", "n"] {
-            let number = |name: &&str| -> Option<u64> {
-                let digits = name.strip_prefix(prefix)?;
-                // One spelling a number: no `+1`, no `01`.
-                digits
-                    .parse()
-                    .ok()
-                    .filter(|number: &u64| number.to_string() == digits)
-            };
-            if names.iter().all(|name| number(name).is_some()) {
-                names.sort_by_key(number);
-                break;
-            }
-        }
-        names.into_iter().zip((0..).map(NodeId)).collect()
-    }
 }
 
-/// A note about edges that play no part.
-fn left_out(edges: &[String], one: &str, many: &str) -> Option<String> {
-    match edges {
-        [] => None,
-        [edge] => Some(format!("{one} plays no part: {edge}")),
-        [first, rest @ ..] => Some(format!(
-            "{many} play no part: {first} and {} more",
-            rest.len()
-        )),
+/// Returns the node ID for each name. Names that are all integers (`0`) or all `n` plus an integer (`n0`) are numbered in numeric
+/// order, and other names in order of appearance.
+fn numbers(names: &[&str]) -> Vec<NodeId> {
+    let mut order: Vec<usize> = (0..names.len()).collect();
+    for prefix in ["", "n"] {
+        let number = |name: &&str| -> Option<u64> {
+            let digits = name.strip_prefix(prefix)?;
+            // Only the canonical spelling counts, not `+1` or `01`.
+            digits
+                .parse()
+                .ok()
+                .filter(|number: &u64| number.to_string() == digits)
+        };
+        if let Some(numbers) = names.iter().map(number).collect::<Option<Vec<_>>>() {
+            order.sort_by_key(|index| numbers[*index]);
+            break;
+        }
     }
+    let mut ids = vec![NodeId(0); names.len()];
+    for (index, id) in order.into_iter().zip(0..) {
+        ids[index] = NodeId(id);
+    }
+    ids
+}
+
+/// Returns a note about ignored edges, if there are any.
+fn left_out(
+    edges: &[&Edge],
+    describe: impl Fn(&Edge) -> String,
+    one: &str,
+    many: &str,
+) -> Option<String> {
+    let first = describe(edges.first()?);
+    Some(match edges.len() - 1 {
+        0 => format!("{one} plays no part: {first}"),
+        more => format!("{many} play no part: {first} and {more} more"),
+    })
 }
 
 fn at(line: u32, problem: impl Into<String>) -> Impossible {
@@ -238,25 +249,51 @@ fn shown(word: &str) -> String {
     cut
 }
 
-/// The weight that stands under this name: `latency_ms` says the unit of `3.5`, and `12ms` says it itself. Of a round trip each way takes
-/// half.
-fn weight(name: &str, text: &str) -> Option<Weight> {
-    let (name, text) = (name.to_lowercase(), text.trim());
-    let ways = if is_round_trip(&name) { 2 } else { 1 };
-    if let Ok(span) = text.parse::<Span>() {
-        return Some(Weight::Delay(Span::from_nanos(span.as_nanos() / ways)));
+/// How to interpret the weights in a column or attribute. Derived once from its name, which can be arbitrarily long.
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct WeightFormat {
+    /// Nanoseconds per unit if the name ends in a unit, as `latency_ms` does.
+    unit: Option<f64>,
+    /// The values are round-trip times, so each direction takes half.
+    round_trip: bool,
+}
+
+impl WeightFormat {
+    fn of(name: &str) -> WeightFormat {
+        let name = name.to_lowercase();
+        let unit = name.rsplit(['_', ' ', '(']).next().unwrap_or_default();
+        let unit = match unit.trim_end_matches(')') {
+            "ns" => Some(1.0),
+            "us" | "µs" => Some(1e3),
+            "ms" => Some(1e6),
+            "s" if name.len() > 1 => Some(1e9),
+            _ => None,
+        };
+        let round_trip = is_round_trip(&name);
+        WeightFormat { unit, round_trip }
     }
-    let number: f64 = text.parse().ok().filter(|number: &f64| *number >= 0.0)?;
-    let unit = name.rsplit(['_', ' ', '(']).next().unwrap_or_default();
-    let nanos = match unit.trim_end_matches(')') {
-        "ns" => 1.0,
-        "us" | "µs" => 1e3,
-        "ms" => 1e6,
-        "s" if name.len() > 1 => 1e9,
-        _ => return Some(Weight::Plain(number)),
-    };
-    let both = nanoseconds(number * nanos)?;
-    Some(Weight::Delay(Span::from_nanos(both.as_nanos() / ways)))
+
+    /// Parses a non-negative number, or a duration with its own unit such as `12ms`.
+    fn parse(self, text: &str) -> Option<Weight> {
+        let text = text.trim();
+        let total = match text.parse::<Span>() {
+            Ok(span) => span,
+            Err(_) => {
+                let number: f64 = text.parse().ok().filter(|number: &f64| *number >= 0.0)?;
+                match self.unit {
+                    Some(unit) => nanoseconds(number * unit)?,
+                    None => return Some(Weight::Plain(number)),
+                }
+            }
+        };
+        let ways = if self.round_trip { 2 } else { 1 };
+        Some(Weight::Delay(Span::from_nanos(total.as_nanos() / ways)))
+    }
+}
+
+/// Parses the value of the attribute `name` as a weight.
+fn weight(name: &str, text: &str) -> Option<Weight> {
+    WeightFormat::of(name).parse(text)
 }
 
 /// Does a column with this name say how long the way there and back takes?
