@@ -70,11 +70,17 @@ fn matrix(text: &str, unit: Span, round_trip: bool) -> Result<Matrix, (usize, St
         .zip(text.lines())
         .filter(|(_, line)| !line.trim().is_empty());
     let mut rows = lines.map(|(number, line)| (number, cells(line)));
-    let Some((_, head)) = rows.next() else {
+    let Some((head_line, head)) = rows.next() else {
         return Err((1, "there is nothing in it".to_owned()));
     };
     let names = head[1..].to_vec();
-    let mut delays = vec![None; names.len() * names.len()];
+    if names.is_empty() {
+        let problem =
+            "the header names no regions; separate its cells with commas, as in `,us-east,eu-west`";
+        return Err((head_line, problem.to_owned()));
+    }
+    // Rows are allocated as they are read, because the header alone can imply a huge matrix.
+    let mut delays: Vec<Vec<Span>> = vec![Vec::new(); names.len()];
     for (line, row) in rows {
         let Some(from) = names.iter().position(|name| *name == row[0]) else {
             let problem = format!(
@@ -91,6 +97,7 @@ fn matrix(text: &str, unit: Span, round_trip: bool) -> Result<Matrix, (usize, St
             );
             return Err((line, problem));
         }
+        delays[from].clear();
         for (to, cell) in row[1..].iter().enumerate() {
             let time = match cell.as_str() {
                 // Many tables leave out how far a region is from itself.
@@ -104,17 +111,14 @@ fn matrix(text: &str, unit: Span, round_trip: bool) -> Result<Matrix, (usize, St
                 };
                 return Err((line, problem));
             };
-            delays[from * names.len() + to] = Some(time);
+            delays[from].push(time);
         }
     }
-    let known: Option<Vec<Span>> = delays.iter().copied().collect();
-    known.map(|delays| (names.clone(), delays)).ok_or_else(|| {
-        let missing = delays.iter().position(Option::is_none).unwrap_or(0) / names.len();
-        (
-            text.lines().count(),
-            format!("the row of `{}` is missing", shown(&names[missing])),
-        )
-    })
+    if let Some(missing) = delays.iter().position(Vec::is_empty) {
+        let problem = format!("the row of `{}` is missing", shown(&names[missing]));
+        return Err((text.lines().count(), problem));
+    }
+    Ok((names, delays.concat()))
 }
 
 #[expect(clippy::cast_precision_loss, reason = "a unit is far below 2^53 ns")]
@@ -151,5 +155,19 @@ mod tests {
             (3, "the time to `a` is missing".to_owned())
         );
         assert_eq!(wrong(",a\nc,1").0, 2);
+    }
+
+    #[test]
+    fn a_wide_header_does_not_allocate_the_matrix() {
+        let header: String = (0..500_000).map(|index| format!(",r{index}")).collect();
+        let error = matrix(&header, Span::from_millis(1), false).unwrap_err();
+        assert_eq!(error, (1, "the row of `r0` is missing".to_owned()));
+    }
+
+    #[test]
+    fn a_table_without_regions_is_rejected() {
+        let (line, problem) = matrix("\nregions\n", Span::from_millis(1), false).unwrap_err();
+        assert_eq!(line, 2);
+        assert!(problem.starts_with("the header names no regions"));
     }
 }

@@ -147,6 +147,8 @@ struct Column<'t> {
     place: usize,
     name: &'t str,
     about: About,
+    /// The factor for plain numbers, if the name or the kind of column implies one.
+    unit: Option<f64>,
 }
 
 impl<'t> Column<'t> {
@@ -155,7 +157,13 @@ impl<'t> Column<'t> {
         let columns = head.iter().enumerate();
         let mut found = columns.filter_map(|(place, name)| {
             let about = about(name).filter(|about| about.names == asked.names)?;
-            Some(Column { place, name, about })
+            let unit = words(name).filter_map(about.unit).last().or(about.plain);
+            Some(Column {
+                place,
+                name,
+                about,
+                unit,
+            })
         });
         let first = found.next();
         match (&first, found.next()) {
@@ -170,8 +178,7 @@ impl<'t> Column<'t> {
 
     /// The number in a cell times its unit, which is in the name of the column.
     fn number(&self, cell: &str, line: usize) -> Result<f64, Wrong> {
-        let known = words(self.name).filter_map(self.about.unit).last();
-        let Some(unit) = known.or(self.about.plain) else {
+        let Some(unit) = self.unit else {
             let example = self.about.example;
             let name = shown(self.name);
             let what = format!("the unit of `{name}` is not known; call it {example}, say");
@@ -248,6 +255,9 @@ fn table(lines: &[Line<'_>]) -> Result<Read, Wrong> {
     }
     let mut all: Vec<Condition> = Vec::new();
     let mut start = None;
+    let round_trip = delay
+        .as_ref()
+        .is_some_and(|column| is_round_trip(column.name));
     for (line, text) in &lines[1..] {
         let (line, cells) = (*line, cells(text));
         if cells.len() != head.len() {
@@ -260,7 +270,7 @@ fn table(lines: &[Line<'_>]) -> Result<Read, Wrong> {
             return Err(wrong(line, "the times have to ascend"));
         };
         // Of a message and its answer each takes half.
-        let halved = |time: Span, name: &str| match is_round_trip(name) {
+        let halved = |time: Span| match round_trip {
             true => Span::from_nanos(time.as_nanos() / 2),
             false => time,
         };
@@ -272,7 +282,7 @@ fn table(lines: &[Line<'_>]) -> Result<Read, Wrong> {
                 _ => None,
             },
             delay: match (&delay, of(&delay)) {
-                (Some(column), Some(cell)) => halved(column.time(&cell, line)?, column.name),
+                (Some(column), Some(cell)) => halved(column.time(&cell, line)?),
                 _ => Span::ZERO,
             },
             loss: match (&loss, of(&loss)) {
@@ -415,5 +425,12 @@ mod tests {
         ] {
             assert_eq!(wrong(text), said, "{text}");
         }
+    }
+
+    #[test]
+    fn a_long_column_name_is_not_parsed_once_per_row() {
+        let rows: String = (0..50_000).map(|time| format!("{time},1\n")).collect();
+        let text = format!("time_s,delay_{}_ms\n{rows}", "x".repeat(1 << 20));
+        assert_eq!(read(&text).unwrap().conditions.longest_delay(), ms(1));
     }
 }

@@ -11,7 +11,8 @@ pub fn similar<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) ->
     }
     let lower = name.to_lowercase();
     let mut best: Option<(usize, &str)> = None;
-    for candidate in candidates {
+    // A much longer candidate cannot be similar, and the edit distance allocates a table of both lengths.
+    for candidate in candidates.into_iter().filter(|other| other.len() <= 4_096) {
         let other = candidate.to_lowercase();
         let distance = strsim::damerau_levenshtein(&lower, &other);
         // Of two letters one may be wrong; of one none, or `k` would suggest `n`.
