@@ -16,6 +16,7 @@ pub(super) fn events(text: &str) -> Result<Vec<(usize, Value)>, Unread> {
         line: 1,
     };
     let mut all = Vec::new();
+    let has_edn_keys = text.contains(":process");
     while reader.skip() {
         let line = reader.line;
         let begin = reader.place();
@@ -26,7 +27,7 @@ pub(super) fn events(text: &str) -> Result<Vec<(usize, Value)>, Unread> {
         // JSON has its keys in quotes.
         let is_json = text[begin..].starts_with(['{', '[']) && {
             let inside = text[begin..].trim_start_matches(['{', '[']).trim_start();
-            inside.starts_with(['"', '{']) && !text.contains(":process")
+            inside.starts_with(['"', '{']) && !has_edn_keys
         };
         let value = match is_json {
             true => reader.json()?,
@@ -48,6 +49,10 @@ struct Reader<'t> {
 
 /// Lists are not nested deeper in any log.
 const DEPTH_MAX: u32 = 32;
+
+/// Maximum ratio of a map key's length as JSON to the length of the map in the input. A key that is itself a map is stored as a
+/// JSON string, so each level of such nesting doubles the number of backslashes.
+const KEY_GROWTH_MAX: usize = 16;
 
 impl Reader<'_> {
     fn wrong<T>(&self, problem: &str) -> Result<T, Unread> {
@@ -132,11 +137,16 @@ impl Reader<'_> {
         match self.chars.peek().map(|(_, c)| *c) {
             None => self.wrong("something is missing here"),
             Some('{') => {
+                let start = self.place();
                 let items = self.items('}', depth)?;
+                let key_length_max = (self.place() - start).saturating_mul(KEY_GROWTH_MAX);
                 let mut fields = Map::new();
                 for pair in items.chunks(2) {
                     if let [key, value] = pair {
                         let key = key.as_str().map_or_else(|| key.to_string(), str::to_owned);
+                        if key.len() > key_length_max {
+                            return self.wrong("maps are nested too deeply as keys of other maps; use keywords or strings as keys");
+                        }
                         fields.insert(key, value.clone());
                     }
                 }

@@ -108,12 +108,20 @@ pub fn check(text: &str, model: Model) -> Result<Judged, Unread> {
     Ok(judged)
 }
 
+/// Orders timestamps, which may mix integers and floats. Sorting panics unless this is a total order.
 fn earlier(one: &Value, other: &Value) -> Ordering {
     let real = |time: &Value| time.as_f64().unwrap_or_default();
-    match (one.as_i64(), other.as_i64()) {
-        (Some(one), Some(other)) => one.cmp(&other),
-        _ => real(one).total_cmp(&real(other)),
-    }
+    // Breaks ties between large integers that round to the same float.
+    #[expect(
+        clippy::cast_possible_truncation,
+        reason = "exact wherever an integer can tie with the float"
+    )]
+    let integer = |time: &Value| {
+        let exact = time.as_number().and_then(serde_json::Number::as_i128);
+        exact.unwrap_or(real(time) as i128)
+    };
+    let rounded = real(one).total_cmp(&real(other));
+    rounded.then_with(|| integer(one).cmp(&integer(other)))
 }
 
 /// The calls by their keys, in the order of their beginnings.
@@ -363,5 +371,54 @@ INFO  jepsen.util - 2\t:ok\t:read\tnil";
             "line 1: `push`, expected read, write, append, cas, enqueue or dequeue"
         );
         assert_eq!(said("{:process 0"), "line 1: this bracket is never closed");
+    }
+
+    #[test]
+    fn nesting_is_limited_in_every_notation() {
+        for open in [
+            "[",
+            "(",
+            "{",
+            "#a ",
+            "#{",
+            "{\"a\":",
+            "[{\"a\":",
+            "INFO 0 :ok [",
+        ] {
+            let error = check(&open.repeat(200_000), Model::Register).unwrap_err();
+            assert_eq!(error.line, 1, "{open}");
+        }
+    }
+
+    #[test]
+    fn maps_as_keys_do_not_grow_exponentially() {
+        let nested = |depth| {
+            let value = format!("{}:a{}", "{".repeat(depth), " 1}".repeat(depth));
+            let event = format!("{{:process 0 :type :invoke :f :write :value {value}}}");
+            check(&event, Model::Register)
+        };
+        assert!(nested(4).is_ok());
+        assert_eq!(
+            nested(31).unwrap_err().to_string(),
+            "line 1: maps are nested too deeply as keys of other maps; use keywords or strings as keys"
+        );
+    }
+
+    #[test]
+    fn a_long_json_history_is_not_rescanned_once_per_line() {
+        let pair = r#"{"process":0,"type":"invoke","f":"write","value":1}
+            {"process":0,"type":"ok","f":"write","value":1}
+        "#;
+        let judged = check(&pair.repeat(50_000), Model::Register).unwrap();
+        assert_eq!((judged.operations, judged.wrong), (50_000, None));
+    }
+
+    #[test]
+    fn integer_and_float_timestamps_have_a_total_order() {
+        let large = 1_i64 << 53;
+        let float = Value::from(9_007_199_254_740_992.0);
+        assert_eq!(earlier(&large.into(), &float), Ordering::Equal);
+        assert_eq!(earlier(&large.into(), &(large + 1).into()), Ordering::Less);
+        assert_eq!(earlier(&float, &(large + 1).into()), Ordering::Less);
     }
 }
