@@ -13,12 +13,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::folder::{REPORT, RESOLVED, RESULT, at, put};
 use crate::format::{Scenario, Sources};
+use crate::reader::words::shown;
 use zip::Entry;
 
 /// Where bundles are unpacked, below the folder of all runs.
 const UNPACKED: &str = "bundles";
 /// What there may be in a run folder besides, and goes along.
 const ALSO: [&str; 2] = ["trace.bin", "metrics.csv"];
+/// Maximum number of components in an entry's path. Two bytes of a path can create a directory, which occupies a disk block.
+const PATH_DEPTH_MAX: usize = 8;
 /// The name of the file that says who wrote a bundle.
 pub const VERSIONS: &str = "stormglass.json";
 
@@ -135,19 +138,7 @@ pub fn unpack(root: &Path, path: &Path) -> io::Result<PathBuf> {
     if folder.join(VERSIONS).exists() {
         return Ok(folder);
     }
-    let refused = |why: String| io::Error::other(format!("{}: {why}", path.display()));
-    let mut entries = zip::read(&bytes).map_err(|error| refused(error.to_string()))?;
-    // Other programs also name the folders.
-    entries.retain(|(name, _)| !name.ends_with('/'));
-    let has = |name: &str| entries.iter().any(|(known, _)| known == name);
-    if ![VERSIONS, RESOLVED, RESULT, REPORT].into_iter().all(has) {
-        let why = "this archive holds no run (`stormglass bundle` makes one that does)";
-        return Err(refused(why.to_owned()));
-    }
-    if let Some((name, _)) = entries.iter().find(|(name, _)| !is_inside(name)) {
-        let why = format!("`{}` would be written elsewhere", name.escape_debug());
-        return Err(refused(why));
-    }
+    let mut entries = parse(&bytes).map_err(|why| at(path, &io::Error::other(why)))?;
     entries.sort_by_key(|(name, _)| name == VERSIONS);
     for (name, content) in entries {
         let file = folder.join(name);
@@ -156,6 +147,39 @@ pub fn unpack(root: &Path, path: &Path) -> io::Result<PathBuf> {
         put(&file, &content)?;
     }
     Ok(folder)
+}
+
+/// Decompresses a bundle in memory and checks that its files are safe to extract.
+fn parse(bytes: &[u8]) -> Result<Vec<Entry>, String> {
+    let mut entries = zip::read(bytes).map_err(|error| error.to_string())?;
+    // Other ZIP tools add entries for directories.
+    entries.retain(|(name, _)| !name.ends_with('/'));
+    let has = |name: &str| entries.iter().any(|(known, _)| known == name);
+    if ![VERSIONS, RESOLVED, RESULT, REPORT].into_iter().all(has) {
+        let why = "this archive holds no run (`stormglass bundle` makes one that does)";
+        return Err(why.to_owned());
+    }
+    for (name, _) in &entries {
+        if !is_inside(name) {
+            return Err(format!(
+                "`{}` would be written elsewhere",
+                name.escape_debug()
+            ));
+        }
+        if Path::new(name).components().count() > PATH_DEPTH_MAX {
+            return Err(format!(
+                "the path `{}` is more than {PATH_DEPTH_MAX} levels deep; recreate the archive with `stormglass bundle`",
+                shown(name)
+            ));
+        }
+    }
+    Ok(entries)
+}
+
+/// Returns the files that [`unpack`] would extract, without touching the disk.
+#[cfg(fuzzing)]
+pub fn parse_for_fuzzing(bytes: &[u8]) -> Result<Vec<Entry>, String> {
+    parse(bytes)
 }
 
 /// Names a file in the folder itself or one below it.
@@ -176,5 +200,22 @@ mod tests {
             assert!(!is_inside(name), "{name}");
         }
         assert!(is_inside("files/0123-ring.graphml"));
+    }
+
+    #[test]
+    fn path_depth_is_limited() {
+        let bundle = |depth| {
+            let path = "a/".repeat(depth) + "b";
+            let names = [VERSIONS, RESOLVED, RESULT, REPORT, &path];
+            parse(&zip::write(
+                &names.map(|name| (name.to_owned(), Vec::new())),
+            ))
+        };
+        assert!(bundle(7).is_ok());
+        assert!(
+            bundle(2_000)
+                .unwrap_err()
+                .contains("more than 8 levels deep")
+        );
     }
 }

@@ -121,6 +121,7 @@ fn entries(bytes: &[u8], end: usize) -> Option<Result<Vec<Entry>, ZipError>> {
     let count = word(bytes, end + 10)?;
     let mut at = length(bytes, end + 16)?;
     let (mut all, mut total) = (Vec::new(), 0_usize);
+    let mut unclaimed = bytes.len();
     for _ in 0..count {
         if long(bytes, at)? != CENTRAL {
             return None;
@@ -141,6 +142,8 @@ fn entries(bytes: &[u8], end: usize) -> Option<Result<Vec<Entry>, ZipError>> {
         let head =
             30 + usize::from(word(bytes, local + 26)?) + usize::from(word(bytes, local + 28)?);
         let body = part(bytes, local + head, packed)?;
+        // Entries that share their data could make the reader decompress the whole archive once per entry.
+        unclaimed = unclaimed.checked_sub(packed)?;
         let content = match method {
             0 => body.to_vec(),
             DEFLATED => decompress_to_vec_with_limit(body, size).ok()?,
@@ -212,6 +215,32 @@ mod tests {
                     );
                 }
             }
+        }
+    }
+
+    /// Returns an archive with one entry, and the offset of its central directory.
+    fn single(content: Vec<u8>) -> (Vec<u8>, usize) {
+        let bytes = write(&[("a".to_owned(), content)]);
+        let directory = length(&bytes, bytes.len() - END_LENGTH + 16).unwrap();
+        (bytes, directory)
+    }
+
+    #[test]
+    fn overlapping_entries_are_rejected() {
+        let (bytes, directory) = single((0..=255).collect());
+        let (start, end) = bytes.split_at(bytes.len() - END_LENGTH);
+        let mut end = end.to_vec();
+        end[10] = 100;
+        let bomb = [start, &start[directory..].repeat(99), &end].concat();
+        assert_eq!(read(&bomb), Err(ZipError::Damaged));
+    }
+
+    #[test]
+    fn the_declared_size_limits_decompression() {
+        let (mut bytes, directory) = single(vec![0; 100_000]);
+        for (size, error) in [(10, ZipError::Damaged), (u32::MAX, ZipError::TooLarge)] {
+            bytes[directory + 24..][..4].copy_from_slice(&size.to_le_bytes());
+            assert_eq!(read(&bytes), Err(error));
         }
     }
 }
