@@ -3,6 +3,8 @@
 //! A range after two numbers or more goes on with their pattern, which has to be exactly arithmetic or exactly geometric; a
 //! range by itself goes by ones. Its last value belongs to it, whether it is written `4..16`, `4..=16` or `4-16`.
 
+use std::collections::BTreeSet;
+
 use crate::reader::amount::{Amount, Dimension};
 use crate::reader::context::Context;
 use crate::reader::expr::{Value, number_text};
@@ -39,14 +41,27 @@ pub(super) fn values(cx: &Context<'_>, raw: Raw<'_>, name: &str) -> Option<Vec<V
     if values.is_empty() {
         return reader.wrong(raw, "an axis needs values", "there is none here", None);
     }
-    for (place, value) in values.iter().enumerate() {
-        if values[..place].contains(value) {
+    let mut seen = BTreeSet::new();
+    for value in &values {
+        if !seen.insert(equality_key(value)) {
             let title = format!("`{}` takes the value {value} twice", shown(name));
             cx.report(Problem::error(Code::S106, raw.place, title).label("each value once"));
             return None;
         }
     }
     Some(values)
+}
+
+/// Returns an ordered key that two values share exactly if they are equal.
+fn equality_key(value: &Value) -> (&str, Option<u8>, Option<u64>) {
+    // Adding zero turns -0.0 into 0.0.
+    let bits = |number: f64| Some((number + 0.0).to_bits());
+    match value {
+        Value::Text(text) => (text, None, None),
+        Value::Bool(flag) => ("", Some(u8::from(*flag)), None),
+        Value::Number(number) => ("", None, bits(*number)),
+        Value::Amount(amount) => ("", Some(amount.dimension as u8), bits(amount.value)),
+    }
 }
 
 /// `4,8,16..=64` of the command line, where no brackets and no quotes are needed.

@@ -45,10 +45,10 @@ pub(super) fn churn(f: &mut Fields<'_>) -> FaultKind {
 
 /// Refuses faults that strike more often than can be planned.
 pub(super) fn too_often(f: &mut Fields<'_>, read: &Scenario) {
-    let mut all = 0;
+    let mut all: u64 = 0;
     for fault in &read.faults {
         let strikes = strikes(fault, read);
-        all += strikes;
+        all = all.saturating_add(strikes);
         if all > STRIKES_MAX {
             let title = format!("this fault strikes about {strikes} times in a run");
             let label = format!("more than {STRIKES_MAX} strikes, with those of the faults before");
@@ -80,11 +80,7 @@ fn strikes(fault: &Fault, read: &Scenario) -> u64 {
         (_, Some(every), Some(Trigger::At(at))) => (*at, stop, every.as_nanos()),
         _ => return 0,
     };
-    let nodes = fault.kind.nodes().map_or(1, |nodes| {
-        // How many they are does not depend on who is drawn.
-        let draws = Key::new(0, Purpose::Selection).at(0, 0);
-        nodes.resolve(read.nodes, draws).len() as u64
-    });
+    let nodes = fault.kind.nodes().map_or(1, |nodes| nodes.size(read.nodes));
     let long = end.as_nanos().saturating_sub(begin.as_nanos());
     nodes.saturating_mul(long / apart.max(1))
 }

@@ -1,5 +1,7 @@
 //! The declaration of partitions: who is cut from whom.
 
+use std::collections::BTreeMap;
+
 use super::faults::Flap;
 use super::nodes::{NodeSet, nodes};
 use crate::reader::fields::Fields;
@@ -23,9 +25,20 @@ pub(super) fn groups(f: &mut Fields<'_>) -> Vec<NodeSet> {
         f.report(problem.label("cut from whom?").help(help, Vec::new()));
     }
     let nodes = f.cluster_size();
-    for (i, (place, group)) in groups.iter().enumerate() {
-        let mut earlier = groups[..i].iter();
-        let shared = earlier.find_map(|(at, other)| Some((at, other.common(group, nodes)?)));
+    // Disjoint ranges of the earlier groups, keyed by their last node.
+    let mut taken = BTreeMap::new();
+    for (place, group) in &groups {
+        let mut shared = None;
+        for (first, last) in group.certain(nodes).unwrap_or_default() {
+            match taken.range(first..).next() {
+                Some((_, &(start, at))) if start <= last => {
+                    shared = shared.or(Some((at, first.max(start))));
+                }
+                _ => {
+                    taken.insert(last, (first, place));
+                }
+            }
+        }
         if let Some((at, node)) = shared {
             let title = format!("node {node} is in two groups");
             let problem = Problem::error(Code::S106, *place, title).label("here");

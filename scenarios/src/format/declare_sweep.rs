@@ -23,6 +23,9 @@ use std::ops::Range;
 /// More runs of one point are taken for a mistake.
 const SEEDS_MAX: u64 = 1_000_000;
 
+/// Maximum number of axes. Each can expand to thousands of values.
+const AXES_MAX: usize = 200;
+
 /// Reads `sweep`. It is not recorded: the resolved scenario is that of one run.
 pub(super) fn sweep(f: &mut Fields<'_>, words: Option<&Vocabulary>) -> Sweep {
     let doc = "what `stormglass sweep` varies; a single run takes no notice of it";
@@ -56,6 +59,13 @@ fn vary(f: &mut Fields<'_>) -> Vec<Axis> {
     let entries = f.entries("vary", &node, example, |problem, _, _| problem);
     let mut written: Vec<(String, Place, Raw<'_>)> = Vec::new();
     for entry in entries {
+        if written.len() == AXES_MAX {
+            let title = format!("a sweep has at most {AXES_MAX} axes");
+            let problem = Problem::error(Code::S004, entry.key_place, title);
+            let help = "derive related fields from one parameter, and vary that parameter";
+            f.cx.report(problem.label("one too many").help(help, Vec::new()));
+            break;
+        }
         if let Some((_, first, _)) = written.iter().find(|(name, ..)| *name == entry.key) {
             let what = format!("`{}`", shown(&entry.key));
             f.cx.report(Problem::twice(&what, entry.key_place, *first));

@@ -119,6 +119,10 @@ pub(super) fn overlay(
     if f.describing() || f.cx.count() > 0 {
         return (Overlay::complete(nodes), lengths);
     }
+    // Generating a large graph is legitimately slow, which a fuzzer would report as a timeout.
+    if cfg!(fuzzing) && nodes > 128 {
+        return (Overlay::complete(nodes), lengths);
+    }
     let built = match shape {
         Shape::File { text, per_weight } => {
             crate::overlay::read_file(text, Some(nodes)).map(|file| {

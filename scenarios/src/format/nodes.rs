@@ -77,22 +77,22 @@ impl NodeSet {
         })
     }
 
-    /// A node that is in both sets for sure.
-    pub(super) fn common(&self, other: &NodeSet, nodes: u32) -> Option<u32> {
-        let (ours, theirs) = (self.certain(nodes)?, other.certain(nodes)?);
-        let (mut i, mut j) = (0, 0);
-        while let (Some(one), Some(two)) = (ours.get(i), theirs.get(j)) {
-            let first = one.0.max(two.0);
-            if first <= one.1.min(two.1) {
-                return Some(first);
-            }
-            if one.1 < two.1 {
-                i += 1;
-            } else {
-                j += 1;
-            }
+    /// Returns the length of [`NodeSet::resolve`]'s result without building it.
+    pub(super) fn size(&self, nodes: u32) -> u64 {
+        let sampled = |count: u32, except: &[u32]| {
+            let excluded = except.partition_point(|node| *node < nodes) as u64;
+            u64::from(count).min(u64::from(nodes).saturating_sub(excluded))
+        };
+        match self {
+            NodeSet::One(_) => 1,
+            NodeSet::List(list) => list.len() as u64,
+            NodeSet::Range(first, last) => (u64::from(*last) + 1).saturating_sub(u64::from(*first)),
+            NodeSet::All => nodes.into(),
+            NodeSet::First(count) => (*count).into(),
+            NodeSet::Count { count, except } => sampled(*count, except),
+            NodeSet::Fraction { fraction, except } => sampled(share(*fraction, nodes), except),
+            NodeSet::Marked(_) => 0,
         }
-        None
     }
 
     fn ron(&self) -> Ron {
@@ -207,6 +207,7 @@ fn set_of_nodes(names: &'static [&'static str]) -> Leaf<NodeSet> {
                 {
                     return Some(NodeSet::Range(first, last));
                 }
+                at.count_expansion(raw, &ranges)?;
                 let nodes = ranges.into_iter().flat_map(|(first, last)| first..=last);
                 let nodes: BTreeSet<u32> = nodes.collect();
                 Some(NodeSet::List(nodes.into_iter().collect()))
@@ -229,7 +230,33 @@ fn set_of_nodes(names: &'static [&'static str]) -> Leaf<NodeSet> {
     leaf
 }
 
+/// Maximum number of nodes that the ranges inside a scenario's lists, as in `[0..=9, 20]`, may expand to in total.
+const EXPANDED_NODES_MAX: u64 = 1_000_000;
+
 impl<'r> At<'_, 'r> {
+    /// Counts `ranges` toward [`EXPANDED_NODES_MAX`]. Reports an error and returns `None` if they exceed it.
+    fn count_expansion(self, raw: Raw<'_>, ranges: &[(u32, u32)]) -> Option<()> {
+        let ranges = ranges.iter().filter(|(first, last)| first < last);
+        let count: u64 = ranges
+            .map(|(first, last)| u64::from(last - first) + 1)
+            .sum();
+        let total = self.f.cx.expanded_nodes.get() + count;
+        if total > EXPANDED_NODES_MAX {
+            let title =
+                format!("ranges inside lists expand to more than {EXPANDED_NODES_MAX} nodes");
+            let problem = Problem::error(Code::S004, raw.place, title);
+            let help = "use one range per entry, such as `0..=999999`, which has no limit";
+            self.f.cx.report(
+                problem
+                    .label(format!("this list adds {count}"))
+                    .help(help, Vec::new()),
+            );
+            return None;
+        }
+        self.f.cx.expanded_nodes.set(total);
+        Some(())
+    }
+
     /// The number of one node that exists.
     fn node(self, raw: Raw<'r>) -> Option<u32> {
         let node = self.whole(raw, &(0..=u64::from(u32::MAX)))?;
@@ -436,5 +463,26 @@ mod tests {
             except: vec![],
         };
         assert_eq!(set.resolve(10, draws), NodeSet::All.resolve(10, draws));
+    }
+
+    #[test]
+    fn size_matches_the_resolved_set() {
+        let draws = Key::new(0, Purpose::Selection).at(0, 0);
+        let (fraction, except) = (Probability::ratio(1, 2).unwrap(), vec![1, 2, 30]);
+        for set in [
+            NodeSet::One(3),
+            NodeSet::List(vec![1, 4]),
+            NodeSet::Range(2, 5),
+            NodeSet::All,
+            NodeSet::First(4),
+            NodeSet::Count {
+                count: 9,
+                except: except.clone(),
+            },
+            NodeSet::Fraction { fraction, except },
+            NodeSet::Marked("leader".to_owned()),
+        ] {
+            assert_eq!(set.size(10), set.resolve(10, draws).len() as u64, "{set:?}");
+        }
     }
 }

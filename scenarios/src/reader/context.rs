@@ -26,6 +26,12 @@ pub(crate) struct Context<'s> {
     pub(crate) params_unread: Cell<bool>,
     /// None before it is known.
     pub(crate) total: RefCell<Option<Total>>,
+    /// Number of nodes that ranges inside lists have expanded to so far.
+    pub(crate) expanded_nodes: Cell<u64>,
+    /// Number of nodes that the `for nodes` prefixes of assertions have listed so far.
+    pub(crate) asserted_nodes: Cell<u64>,
+    /// Total size of the files read so far, counting a file once per reference.
+    pub(crate) file_bytes: Cell<u64>,
 }
 
 /// How many there are of what other fields number, and where that comes from.
@@ -73,6 +79,9 @@ impl<'s> Context<'s> {
         Context {
             sources,
             file,
+            expanded_nodes: Cell::new(0),
+            asserted_nodes: Cell::new(0),
+            file_bytes: Cell::new(0),
             problems: RefCell::default(),
             docs: describing.then(RefCell::default),
             params: RefCell::default(),

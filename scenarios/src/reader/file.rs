@@ -14,7 +14,7 @@ use super::resolved::Ron;
 use super::units::bytes_text;
 use super::words::shown;
 
-/// The longest file that is read, in bytes.
+/// Maximum size in bytes of one file, and of all files that a scenario references together.
 const LENGTH_MAX: u64 = 256 << 20;
 
 /// A file that a scenario names, and what is in it.
@@ -118,6 +118,11 @@ fn read(at: At<'_, '_>, written: String) -> Option<NamedFile> {
         };
         names.into_iter().find_map(found)
     };
+    let total = &at.f.cx.file_bytes;
+    // The reference that exceeded the limit has been reported.
+    if total.get() > LENGTH_MAX {
+        return None;
+    }
     let read = match text_of(&path) {
         Ok(text) => Ok((text, Found::Outside(path.clone()))),
         Err(error) => inside().ok_or(error),
@@ -129,6 +134,21 @@ fn read(at: At<'_, '_>, written: String) -> Option<NamedFile> {
             at.f.report(problem.label(error.to_string()));
         })
         .ok()?;
+    total.set(total.get() + text.len() as u64);
+    if total.get() > LENGTH_MAX {
+        let title = format!(
+            "the files of this scenario total more than {}",
+            bytes_text(LENGTH_MAX)
+        );
+        let problem = Problem::error(Code::S004, at.f.place_of(at.name), title);
+        let help = "use smaller files, or reference each file fewer times";
+        at.f.report(
+            problem
+                .label("each reference counts")
+                .help(help, Vec::new()),
+        );
+        return None;
+    }
     let name = FileName {
         written,
         found,
@@ -145,6 +165,10 @@ fn digest(text: &str) -> u64 {
 
 /// The text of a file that is no longer than it may be. What is no file, as a pipe, may have no end.
 fn text_of(path: &Path) -> io::Result<String> {
+    // Fuzzer-generated paths must not reach the host's files.
+    if cfg!(fuzzing) {
+        return Err(io::ErrorKind::NotFound.into());
+    }
     let about = fs::metadata(path)?;
     let why = match about.is_file() {
         true if about.len() <= LENGTH_MAX => {

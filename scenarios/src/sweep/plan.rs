@@ -19,6 +19,12 @@ pub use description::{Axis, Description, Theory};
 /// More points are taken for a mistake.
 const POINTS_MAX: usize = 1_000_000;
 
+/// Maximum number of runs. The plan holds all of them in memory, at about 100 bytes each.
+const RUNS_MAX: usize = 10_000_000;
+
+/// Maximum memory for the axis names and values of all points, in bytes.
+const GRID_BYTES_MAX: usize = 1 << 30;
+
 /// A run of the plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Planned {
@@ -98,6 +104,18 @@ pub fn plan(
     };
     scenario.sweep.axes.retain(|axis| !set(axis));
     let (settings, points) = grid(sources, file, &base, &scenario.sweep)?;
+    let seeds = scenario.sweep.seeds.count() as usize;
+    let runs = points
+        .len()
+        .saturating_mul(variants.len())
+        .saturating_mul(seeds);
+    if runs > RUNS_MAX {
+        let axis = scenario.sweep.axes.first();
+        let place = axis.map_or(sources.whole(file), |axis| axis.place);
+        let title = format!("this sweep has {runs} runs, and the limit is {RUNS_MAX}");
+        let problem = Problem::error(format::Code::S140, place, title);
+        return Err(vec![problem.label("use fewer values, variants or seeds")]);
+    }
     let names = variants.iter().map(|name| name.clone().unwrap_or_default());
     let names: Vec<String> = names.collect();
     let mut plan = Plan {
@@ -208,6 +226,13 @@ fn grid(
                     .label("fewer values, or axes that go together (`zip`)"),
             ]
         })?;
+    if point_bytes(sweep).saturating_mul(count) > GRID_BYTES_MAX {
+        let title = format!("the {count} points of this sweep need more than 1 GiB of memory");
+        let problem = Problem::error(format::Code::S140, sweep.axes[0].place, title);
+        return Err(vec![
+            problem.label("use fewer axes, or fewer or shorter values"),
+        ]);
+    }
     let settings: Vec<Vec<Vec<Setting>>> = dimensions
         .iter()
         .map(|axes| {
@@ -251,6 +276,16 @@ fn grid(
         }
     }
     Ok((chosen, points))
+}
+
+/// Estimates the memory that the largest point of a sweep needs, in bytes.
+fn point_bytes(sweep: &Sweep) -> usize {
+    const OVERHEAD_PER_AXIS: usize = 100;
+    let bytes = |axis: &format::Axis| {
+        let lengths = axis.values.iter().map(|value| value.to_string().len());
+        OVERHEAD_PER_AXIS + axis.name.len() + lengths.max().unwrap_or(0)
+    };
+    sweep.axes.iter().map(bytes).sum()
 }
 
 fn with(overrides: &Overrides, settings: &[Setting]) -> Overrides {

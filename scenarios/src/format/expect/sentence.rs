@@ -17,6 +17,9 @@ use sim_core::kernel::property::Kind;
 use sim_core::kernel::time::Span;
 use std::ops::Range;
 
+/// Maximum number of nodes that the `for nodes` prefixes of all assertions may list in total.
+const ASSERTED_NODES_MAX: u64 = 20_000_000;
+
 /// Reads the sentence `content`, which `raw` holds in quotes. None if a mistake is reported.
 pub(in crate::format) fn read(
     cx: &Context<'_>,
@@ -25,7 +28,7 @@ pub(in crate::format) fn read(
     words: &Vocabulary,
 ) -> Option<Expectation> {
     let (whom, masked) = match whom(cx, content) {
-        Ok((whom, end)) => (whom, format!("{:end$}{}", "", &content[end..])),
+        Ok((whom, end)) => (whom, " ".repeat(end) + &content[end..]),
         Err((range, label)) => {
             let place = raw.inside_quotes(content, range.start, range.end);
             let problem = Problem::error(Code::S132, place, "this is not an expectation");
@@ -121,6 +124,14 @@ fn whom(cx: &Context<'_>, content: &str) -> Result<(Whom, usize), (Range<usize>,
     let (mut nodes, mut next) = (Vec::new(), 0);
     for (first, last) in ranges {
         let new = (next.max(first)..=last).filter_map(|node| u32::try_from(node).ok());
+        let count = (last + 1).saturating_sub(next.max(first));
+        if cx.asserted_nodes.get() + count > ASSERTED_NODES_MAX {
+            let label = format!(
+                "`for nodes` lists cover more than {ASSERTED_NODES_MAX} nodes in total; omit the prefix to check all nodes"
+            );
+            return Err((start..start + colon, label));
+        }
+        cx.asserted_nodes.set(cx.asserted_nodes.get() + count);
         nodes.extend(new.map(NodeId));
         next = next.max(last + 1);
     }

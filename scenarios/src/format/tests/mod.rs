@@ -4,6 +4,7 @@ mod broken;
 mod codes;
 mod examples;
 mod files;
+mod limits;
 mod messages;
 mod reading;
 mod sweeps;

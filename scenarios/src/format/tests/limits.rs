@@ -1,0 +1,113 @@
+//! Small scenarios must not expand into large amounts of memory or time.
+
+use super::*;
+
+fn scenario(nodes: &str, fields: &str) -> Attempt {
+    Attempt::of(&format!(
+        "(name: \"a\", nodes: {nodes}, protocol: PushGossip, {fields})"
+    ))
+}
+
+#[track_caller]
+fn assert_reports(attempt: &Attempt, expected: &str) {
+    let problems = attempt.short();
+    assert!(
+        problems.iter().any(|problem| problem.contains(expected)),
+        "{problems:#?}"
+    );
+}
+
+#[test]
+fn ranges_inside_node_lists_are_limited() {
+    let expected = "ranges inside lists expand to more than 1000000 nodes";
+    // An invalid `nodes` leaves node IDs unbounded.
+    let huge = "faults: [Crash(at: \"1ms\", node: [0..=4000000000, 1])]";
+    assert_reports(&scenario("0", huge), expected);
+    let many = "Crash(at: \"1ms\", node: [0..=99999, 1]),".repeat(1_000);
+    assert_reports(&scenario("100000", &format!("faults: [{many}]")), expected);
+}
+
+#[test]
+fn repeating_faults_are_counted_without_expansion_or_overflow() {
+    let pause = |node, every| {
+        format!("Churn(node: {node}, stays: Fixed(\"{every}\"), away: Fixed(\"{every}\")),")
+    };
+    let faults = pause("0", "1000s") + &pause("First(4000000000)", "1ns");
+    let fields = format!("stop: (at: \"10000s\"), faults: [{faults}]");
+    assert_reports(
+        &scenario("0", &fields),
+        "strikes about 18446744073709551615 times",
+    );
+}
+
+#[test]
+fn many_partition_groups_are_checked_quickly() {
+    let groups: String = (0..40_000).map(|node| format!("{node},")).collect();
+    let fields = format!("faults: [Partition(at: \"1ms\", groups: [{groups} 39990..=40010])]");
+    assert_reports(&scenario("50000", &fields), "node 39990 is in two groups");
+}
+
+#[test]
+fn repeated_file_references_are_limited() {
+    let channels = "(from: 0, to: 1, recorded: \"large.trace\"),".repeat(1_000);
+    let mut attempt = scenario("2", &format!("network: (between: [{channels}])"));
+    attempt
+        .sources
+        .add("large.trace", format!("1\n#{}", "x".repeat(4 << 20)));
+    assert_reports(
+        &attempt,
+        "the files of this scenario total more than 256MiB",
+    );
+}
+
+#[test]
+fn the_number_of_axes_is_limited() {
+    let axes: String = (0..5_000)
+        .map(|index| format!("\"stop.f{index}\": 1..=99,"))
+        .collect();
+    let attempt = scenario("2", &format!("sweep: (vary: {{{axes}}})"));
+    assert_reports(&attempt, "a sweep has at most 200 axes");
+}
+
+#[test]
+fn the_size_of_a_sweep_plan_is_limited() {
+    let error = |sweep: &str| {
+        let fields = format!("params: {{\"a\": 1, \"b\": 1, \"c\": \"x\"}}, sweep: ({sweep})");
+        let Attempt {
+            mut sources,
+            file,
+            overrides,
+        } = scenario("2", &fields);
+        let plan = crate::sweep::plan(&mut sources, file, &overrides, &[None], &REGISTRY);
+        plan.map(drop).unwrap_err().remove(0).title
+    };
+    assert_eq!(
+        error("vary: {\"a\": 1..=1000}, seeds: 1000000"),
+        "this sweep has 1000000000 runs, and the limit is 10000000"
+    );
+    let long = "x".repeat(100_000);
+    assert_eq!(
+        error(&format!(
+            "vary: {{\"a\": 1..=1000, \"b\": 1..=1000, \"c\": [\"{long}\"]}}"
+        )),
+        "the 1000000 points of this sweep need more than 1 GiB of memory"
+    );
+}
+
+#[test]
+fn node_ranges_in_assertions_are_limited() {
+    let assertions = "\"for nodes 0..=9999999: always no_creation\",".repeat(1_000);
+    let attempt = scenario("10000000", &format!("expect: [{assertions}]"));
+    assert!(
+        attempt
+            .human()
+            .contains("`for nodes` lists cover more than 20000000 nodes")
+    );
+}
+
+#[test]
+fn a_node_list_may_be_longer_than_the_maximum_format_width() {
+    let list = "1, ".repeat(30_000);
+    let fields = format!("expect: [\"for nodes [{list}2]: always no_creation\"]");
+    assert_eq!(scenario("3", &fields).scenario().expect.len(), 1);
+}
