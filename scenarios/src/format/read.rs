@@ -315,7 +315,11 @@ fn file_value(sources: &Sources, file: SourceId) -> Result<Raw<'_>, Box<Problem>
     syntax::check(file, &text[start..], start)?;
     // `#![type = ".."]` is for editors: it tells us nothing.
     let mut start = start;
-    while text[start..][trimmed(&text[start..])].starts_with('#') {
+    let is_attribute = |rest: &str| {
+        let first = Tokens::of(rest).next();
+        first.is_some_and(|(_, range)| rest[range].starts_with('#'))
+    };
+    while is_attribute(&text[start..]) {
         let mut depth = 0_usize;
         let end = Tokens::of(&text[start..]).find(|(token, _)| {
             match token {

@@ -111,3 +111,10 @@ fn a_node_list_may_be_longer_than_the_maximum_format_width() {
     let fields = format!("expect: [\"for nodes [{list}2]: always no_creation\"]");
     assert_eq!(scenario("3", &fields).scenario().expect.len(), 1);
 }
+
+#[test]
+fn many_attributes_are_skipped_quickly() {
+    let attributes = "#![enable(implicit_some)]".repeat(10_000);
+    let text = format!("{attributes}(name: \"a\", nodes: 3, protocol: PushGossip)");
+    assert_eq!(Attempt::of(&text).scenario().nodes, 3);
+}
