@@ -19,8 +19,8 @@ use serde_json::Value;
 pub use models::Model;
 use models::{Queue, Register, Said};
 
-/// More steps are not taken for one key.
-const STEPS_MAX: u64 = 100 * STEPS;
+/// Maximum number of search steps per key. The search is exponential, so a fuzzer would report the full budget as a timeout.
+const STEPS_MAX: u64 = if cfg!(fuzzing) { 2_000 } else { 100 * STEPS };
 
 /// What is wrong with a log.
 #[derive(Clone, Debug, PartialEq, Eq)]
