@@ -1,0 +1,28 @@
+//! Fuzzes every file format that a scenario can reference: edge lists, CSV, DOT, GML, GraphML, latency tables and network traces.
+
+#![no_main]
+
+use harness::{REGISTRY, render};
+use libfuzzer_sys::fuzz_target;
+use scenarios::format::{Overrides, Sources, read};
+use scenarios::overlay::read_file;
+use sim_core::kernel::time::Span;
+
+/// Reads the input both as a latency table and as a network trace. Their parsers are reachable only through a scenario.
+const SCENARIO: &str = r#"(name: "a", nodes: 2, protocol: Raft, network: (regions: (matrix: "input"), recorded: "input"))"#;
+
+fuzz_target!(|text: &str| {
+    match read_file(text, None) {
+        Ok(graph) => drop(graph.lengths(Some(Span::from_millis(1)))),
+        Err(error) => drop(error.to_string()),
+    }
+
+    // Reading a scenario is comparatively slow, so skip it for DOT, GML and GraphML.
+    if !text.contains("graph") {
+        let mut sources = Sources::new();
+        let file = sources.add("fuzz.ron", SCENARIO);
+        sources.add("input", text);
+        let reading = read(&sources, file, &Overrides::default(), &REGISTRY);
+        render(&sources, &reading.problems);
+    }
+});

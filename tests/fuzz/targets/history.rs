@@ -1,0 +1,17 @@
+//! Fuzzes the history formats (EDN, JSON, JSON Lines and Jepsen logs) and the linearizability check behind them.
+
+#![no_main]
+
+use libfuzzer_sys::fuzz_target;
+use scenarios::history::{Model, check};
+
+fuzz_target!(|text: &str| {
+    for model in [Model::Register, Model::Queue] {
+        if let Err(error) = check(text, model) {
+            assert!(
+                (1..=text.lines().count() + 1).contains(&error.line),
+                "{error}"
+            );
+        }
+    }
+});
