@@ -4,14 +4,13 @@
 //! cargo test --release -p stormglass-tests scale -- --ignored
 //! ```
 
-use std::process::Command;
-
 use scenarios::testing::{is_large, runs};
 use shipped::shipped;
 
-use crate::golden::{all_files, library};
+use crate::golden::all_files;
 
 /// No run of a million gossiping nodes needs more.
+#[cfg(target_os = "linux")]
 const PEAK_MAX_KIB: u64 = 256 << 10;
 
 #[test]
@@ -44,7 +43,7 @@ fn peak_kib() -> u64 {
 fn a_million_nodes_need_little_memory() {
     let suite = std::env::current_exe().expect("this very program");
     let own = "scale::a_million_nodes_and_their_peak";
-    let child = Command::new(suite)
+    let child = std::process::Command::new(suite)
         .args([own, "--exact", "--ignored", "--nocapture"])
         .output()
         .expect("it can be started");
@@ -61,7 +60,10 @@ fn a_million_nodes_need_little_memory() {
 #[ignore = "release suite: run in a process of its own by the test above"]
 #[expect(clippy::print_stdout, reason = "for the test that started it")]
 fn a_million_nodes_and_their_peak() {
-    let all = runs(shipped(), library().join("gossip/million.ron"));
+    let all = runs(
+        shipped(),
+        crate::golden::library().join("gossip/million.ron"),
+    );
     println!("\n{}", all[0].title());
     println!("peak KiB {}", peak_kib());
 }
