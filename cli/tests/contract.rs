@@ -183,6 +183,7 @@ fn a_run_that_was_killed_leaves_what_it_recorded() {
 }
 
 /// A run that goes on for long, with its folders here.
+#[cfg(unix)]
 fn long_run(folder: &Path) -> Child {
     let run = Command::new(env!("CARGO_BIN_EXE_stormglass"))
         .args(["run", "scenarios/multicast/eager.ron", "-p", "n=3000", "-o"])

@@ -121,12 +121,12 @@ fn with_free_ports(peers: &Path) {
     fs::write(peers, list).expect("it can be written");
 }
 
-/// What a node has delivered, as of its last line of metrics.
-fn deliveries(metrics: &Path) -> u64 {
+/// Returns a counter from the last line of a node's metrics.
+fn counter(metrics: &Path, name: &str) -> u64 {
     let text = fs::read_to_string(metrics).unwrap_or_default();
     let last = text.lines().last().unwrap_or_default();
     let line: Value = serde_json::from_str(last).unwrap_or_default();
-    line["indications"].as_u64().unwrap_or_default()
+    line[name].as_u64().unwrap_or_default()
 }
 
 fn interrupt(node: &Child) {
@@ -158,11 +158,16 @@ fn the_demonstration_in_two_terminals_works() {
     }
     let one = begin(second);
     let metrics = here.join("runs/node/n1.metrics.jsonl");
-    while deliveries(&metrics) < 6 && since.elapsed().as_secs() < 60 {
+    while counter(&metrics, "indications") < 40 && since.elapsed().as_secs() < 60 {
         std::thread::park_timeout(Duration::from_millis(50));
     }
-    // The last acks.
-    std::thread::park_timeout(Duration::from_secs(2));
+    // Acks are lost too, so wait until the sender has stopped retransmitting.
+    let timers = || counter(&here.join("runs/node/n0.metrics.jsonl"), "timers");
+    let mut before = None;
+    while before != Some(timers()) && since.elapsed().as_secs() < 60 {
+        before = Some(timers());
+        std::thread::park_timeout(Duration::from_secs(3));
+    }
     for node in [&zero, &one] {
         interrupt(node);
     }

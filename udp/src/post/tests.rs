@@ -109,7 +109,10 @@ fn waits_for_less_than_a_millisecond_and_never_too_short() {
         .collect();
     took.sort();
     assert!(took[0] >= asked, "{took:?}");
-    assert!(took[10] < Duration::from_millis(2), "{took:?}");
+    // macOS coalesces timers, and Windows rounds them up to its tick.
+    if cfg!(target_os = "linux") {
+        assert!(took[10] < Duration::from_millis(2), "{took:?}");
+    }
 }
 
 /// A signal comes to another thread, and the loop must see it whether it waits already or not yet.
@@ -268,6 +271,7 @@ fn the_portable_fallbacks_pass_the_same_tests() {
 
 /// Who floods one process must not keep another waiting, nor the timers of either.
 #[test]
+#[expect(clippy::disallowed_methods, reason = "it waits for the kernel")]
 fn a_flooded_socket_does_not_keep_another_waiting() {
     let mut post = pair(V4);
     let (a, b) = (post.address(A).unwrap(), post.address(B).unwrap());
@@ -275,6 +279,10 @@ fn a_flooded_socket_does_not_keep_another_waiting() {
         assert_eq!(post.send(B, a, b"flood").unwrap(), Sent::Done);
     }
     assert_eq!(post.send(A, b, b"one").unwrap(), Sent::Done);
+    // Only Linux delivers loopback datagrams before `send` returns.
+    if !cfg!(target_os = "linux") {
+        std::thread::sleep(Duration::from_millis(200));
+    }
     let (mut flood, mut one) = (0, 0);
     post.wait(Some(LONG), false).unwrap();
     let read = post
