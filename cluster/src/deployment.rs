@@ -118,6 +118,8 @@ impl Deployment<'_> {
         };
         let bound = Bound::new(Site {
             cluster: self.cluster,
+            // Keys that are derived from the seed are not secret.
+            keys: self.key_names.first().map(|(node, _)| (self.keys)(*node)),
             addresses: self.addresses,
             group: self.group,
             here: self.here.clone(),

@@ -180,6 +180,7 @@ impl Listener for Umpire {
 
 fn site(here: &[NodeId], addresses: &[SocketAddr]) -> Site {
     Site {
+        keys: None,
         cluster: "bench".to_owned(),
         addresses: addresses.to_vec(),
         group: None,

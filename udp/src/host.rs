@@ -141,7 +141,8 @@ impl<'a> Host<'a> {
         }
     }
 
-    /// Agrees on keys with the others, whose public ones are in the list of peers. [`Seat::keys`] has them.
+    /// Derives a key for each peer from `secret` and the peer's public key, and authenticates every datagram with it.
+    /// The protocol gets the keys in [`Seat::keys`].
     #[must_use]
     pub fn key(mut self, secret: Secret) -> Self {
         self.key = Some(secret);
@@ -196,7 +197,7 @@ impl<'a> Host<'a> {
         program: impl Fn(&Seat) -> P + Send + 'static,
     ) -> Result<Hosted<P::Offers>, HostError> {
         let seat = self.seat()?;
-        let sockets = Bound::new(self.site())?;
+        let sockets = Bound::new(self.site(&seat))?;
         let (store, life) = self.next_life(std::any::type_name::<P>())?;
         let part = Part {
             own_network: true,
@@ -265,8 +266,9 @@ impl<'a> Host<'a> {
     }
 
     /// Where it lives.
-    fn site(&self) -> Site {
+    fn site(&self, seat: &Seat) -> Site {
         Site {
+            keys: seat.keys.clone(),
             cluster: self.peers.cluster().to_owned(),
             addresses: self.peers.addresses(),
             group: self.peers.multicast(),

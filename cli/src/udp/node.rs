@@ -109,11 +109,10 @@ pub fn node(out: Out, registry: &Registry, args: &NodeArgs) -> Exit {
             &"the links of this scenario are authenticated, and the peers have no keys: `stormglass keygen` makes them",
         );
     }
-    if !authentic && !keys.names.is_empty() {
-        out.note(format_args!(
-            "warning: --key: the links of this scenario are {}, and keys protect nothing there; with `--set links=Authenticated()` they do",
-            scenario.links
-        ));
+    if peers.multicast().is_some() && !keys.names.is_empty() {
+        out.note(
+            "note: authenticated datagrams have one receiver, so the multicast address is not used",
+        );
     }
     let id = NodeId(args.id);
     if let Some((other, _)) = keys.names.iter().find(|(owner, _)| *owner != id) {

@@ -1,5 +1,7 @@
-//! Datagrams of an attacker who sits on the path, knows the name of the cluster and has no key: what he can do to two nodes
-//! that exchange ten thousand messages each way over authenticated links.
+//! An on-path attacker against two nodes that exchange ten thousand messages each way over authenticated links.
+//!
+//! The attacker can also tag datagrams with the nodes' keys, which exercises the checks behind the transport's
+//! authentication. It never computes the tags of the link layer.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -20,6 +22,8 @@ use serde_json::Value;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::{SimTime, Span};
 use tempfile::TempDir;
+use udp::keys::Secret;
+use udp::peers::Peers;
 use udp::wire::{Bounds, Cluster, DATAGRAM_MAX, Message, Opener, Packer, To};
 
 /// Hostile datagrams while good ones travel, and to nodes that have nothing else to do.
@@ -128,6 +132,8 @@ struct Attacker {
     /// Hostile datagrams come from here.
     own: UdpSocket,
     random: ChaCha8Rng,
+    /// The datagram keys of each node.
+    members: [Cluster; 2],
     /// Good datagrams, and who sent them.
     seen: Vec<(usize, Vec<u8>)>,
     passed: u64,
@@ -142,7 +148,7 @@ struct Attacker {
 
 impl Attacker {
     /// Takes the two places on the path.
-    fn new() -> (Attacker, [UdpSocket; 2]) {
+    fn new(members: [Cluster; 2]) -> (Attacker, [UdpSocket; 2]) {
         // On an address that no other test uses: these ports are free for a moment before the nodes take them.
         let socket = || UdpSocket::bind("127.77.0.1:0").expect("a socket");
         let held = [socket(), socket()];
@@ -158,6 +164,7 @@ impl Attacker {
             path,
             nodes,
             own,
+            members,
             random: ChaCha8Rng::seed_from_u64(7),
             seen: Vec::new(),
             passed: 0,
@@ -270,12 +277,9 @@ impl Attacker {
                 ("mutated", 1 - sender, good)
             }
             3 => {
-                let messages = opened(&good);
-                (
-                    "another cluster's",
-                    1 - sender,
-                    packed("another", messages, random),
-                )
+                let messages = opened(&self.members[1 - sender], &good);
+                let datagram = packed(&Cluster::new(CLUSTER), messages, random);
+                ("without keys", 1 - sender, datagram)
             }
             4 => match number % 100 {
                 4 => ("oversize", victim, noise(random, LONGEST)),
@@ -287,18 +291,23 @@ impl Attacker {
             5 => ("replayed", 1 - sender, good),
             6 => ("reflected", sender, good),
             7 => {
-                let mut messages = opened(&good);
+                let mut messages = opened(&self.members[1 - sender], &good);
                 for message in &mut messages {
                     forge(message, random);
                 }
-                ("forged", 1 - sender, packed(CLUSTER, messages, random))
+                (
+                    "forged",
+                    1 - sender,
+                    packed(&self.members[sender], messages, random),
+                )
             }
             8 => {
                 // Good seal, frames of noise.
-                let mut bytes = vec![0x6D, 1, 0, 0];
+                let member = &self.members[1 - victim];
+                let mut bytes = [[0x6D, 1], member.signer()].concat();
                 bytes.extend(noise(random, 1 + round % 1_100));
-                let tag = Cluster::new(CLUSTER).tag(&bytes);
-                bytes.extend(tag);
+                let to = NodeId(u32::try_from(victim).expect("it is small"));
+                bytes.extend(member.tag(&bytes, to).expect("it is a peer"));
                 ("sealed noise", victim, bytes)
             }
             _ => {
@@ -315,7 +324,7 @@ impl Attacker {
                     delay: Span::ZERO,
                     body: noise(random, 2_000),
                 };
-                let first = packed(CLUSTER, vec![message], random);
+                let first = packed(&self.members[1 - victim], vec![message], random);
                 ("never finished", victim, first)
             }
         }
@@ -323,8 +332,8 @@ impl Attacker {
 }
 
 /// The messages of a good datagram.
-fn opened(datagram: &[u8]) -> Vec<Message> {
-    let mut opener = Opener::new(&Cluster::new(CLUSTER), &Bounds::STANDARD);
+fn opened(receiver: &Cluster, datagram: &[u8]) -> Vec<Message> {
+    let mut opener = Opener::new(receiver, &Bounds::STANDARD);
     let mut messages = Vec::new();
     let _ = opener.open(datagram, SimTime::ZERO, |message| {
         messages.push(message.clone())
@@ -333,8 +342,8 @@ fn opened(datagram: &[u8]) -> Vec<Message> {
 }
 
 /// The first datagram of these messages, in the name of a cluster.
-fn packed(cluster: &str, messages: Vec<Message>, random: &mut ChaCha8Rng) -> Vec<u8> {
-    let mut packer = Packer::new(&Cluster::new(cluster), &Bounds::STANDARD);
+fn packed(cluster: &Cluster, messages: Vec<Message>, random: &mut ChaCha8Rng) -> Vec<u8> {
+    let mut packer = Packer::new(cluster, &Bounds::STANDARD);
     let mut first = None;
     let mut keep = |bytes: &[u8]| {
         first.get_or_insert_with(|| bytes.to_vec());
@@ -357,7 +366,7 @@ fn forge(message: &mut Message, random: &mut ChaCha8Rng) {
                 message.from = to;
             }
         }
-        3 => message.to = To::Many((0..100).map(NodeId).collect()),
+        3 => message.delay = Span::MAX,
         4 => message.body = noise(random, message.body.len()),
         5 => message.body.clear(),
         // What only looks like news: the message is old, what is around it is absurd.
@@ -422,7 +431,6 @@ fn until(
 #[test]
 fn nothing_that_an_attacker_sends_is_delivered_answered_or_kept() {
     let folder = TempDir::new().expect("a folder");
-    let (mut attacker, held) = Attacker::new();
     let keys = folder.path().join("keys");
     let made = stormglass()
         .args(["keygen", "-n", "2", "--cluster", CLUSTER])
@@ -433,6 +441,13 @@ fn nothing_that_an_attacker_sends_is_delivered_answered_or_kept() {
     let secret = |id: usize| folder.path().join(format!("keys/node-{id}.key"));
     let list = keys.join("peers.ron");
     let keys = fs::read_to_string(&list).expect("it was made");
+    let public = Peers::read(&list).expect("it was made").keys();
+    let members = [0, 1].map(|id: u32| {
+        let secret = Secret::read(&secret(id as usize)).expect("it was made");
+        let ring = secret.ring(CLUSTER, NodeId(id), public.as_deref().expect("keys"));
+        Cluster::new(CLUSTER).with_keys(ring.expect("the keys match"))
+    });
+    let (mut attacker, held) = Attacker::new(members);
     let start = |id: usize| {
         let peers = folder.path().join(format!("peers-{id}.ron"));
         fs::write(&peers, attacker.peers(id, &keys)).expect("a file");
@@ -553,7 +568,7 @@ fn nothing_that_an_attacker_sends_is_delivered_answered_or_kept() {
                 "{refused}: {figures}"
             );
         }
-        for refused in ["not_here", "strangers", "unreadable"] {
+        for refused in ["too_late", "strangers", "unreadable"] {
             assert!(
                 count(&format!("messages/{refused}")) > 0,
                 "{refused}: {figures}"

@@ -28,7 +28,10 @@ pub(super) struct Mail {
 
 impl Mail {
     pub(super) fn new(site: Site, post: Post) -> Mail {
-        let cluster = Cluster::new(&site.cluster);
+        let mut cluster = Cluster::new(&site.cluster);
+        if let Some(keys) = site.keys {
+            cluster = cluster.with_keys(keys);
+        }
         let senders = site.here.iter().copied().collect();
         let has_group = site.group.is_some();
         Mail {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;
 
+use abstractions::link::Keyring;
 use sim_core::kernel::id::NodeId;
 use sim_core::sim::AnyEngine;
 
@@ -17,6 +18,8 @@ use crate::wire::Bounds;
 pub struct Site {
     /// The name of the cluster: datagrams of others fall out.
     pub cluster: String,
+    /// The keys that authenticate all datagrams, if a single node runs here. Group sends then use unicast.
+    pub keys: Option<Keyring>,
     /// The address of each process, by its number.
     pub addresses: Vec<SocketAddr>,
     /// The address to which group sends go, if they go by IP multicast.
@@ -39,6 +42,10 @@ impl Bound {
     /// # Errors
     /// If a socket cannot be had: the text says which, and why.
     pub fn new(mut site: Site) -> io::Result<Bound> {
+        if site.keys.is_some() {
+            // A tag is valid for one receiver only.
+            site.group = None;
+        }
         let local: Vec<(NodeId, SocketAddr)> = site
             .here
             .iter()

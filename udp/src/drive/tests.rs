@@ -133,6 +133,7 @@ impl Detectors {
             ..Part::whole(nodes, 1)
         };
         let site = Site {
+            keys: None,
             cluster: "detectors".to_owned(),
             addresses: self.addresses.clone(),
             group: None,
@@ -251,6 +252,7 @@ fn what_is_put_together_is_written_once() {
     let only = NodeId(0);
     let engine = || Sim::live(Setup::new(1, 1), Part::whole(1, 1), |_| Counter);
     let site = Site {
+        keys: None,
         cluster: "counter".to_owned(),
         addresses: vec!["127.0.0.1:0".parse().unwrap()],
         group: None,

@@ -1,9 +1,11 @@
-//! The seal on a datagram: it shows damage, and keeps clusters apart.
+//! Datagram tags, which detect corruption, separate clusters and, with keys, authenticate the sender.
 
 use core::fmt;
 
+use abstractions::link::Keyring;
 use hmac::{Hmac, Mac};
 use sha2::Sha256;
+use sim_core::kernel::id::NodeId;
 
 /// How many bytes a tag has.
 pub const TAG_LEN: usize = 16;
@@ -14,43 +16,76 @@ pub type Tag = [u8; TAG_LEN];
 /// What the name of a cluster is hashed under. The number is the version of the format.
 const LABEL: &[u8] = b"stormglass datagram 1";
 
-/// A cluster, by its name: who has the same name reads the same datagrams.
+/// The keys with which one process tags and verifies the datagrams of a cluster.
 ///
-/// The key is made from the name, and a name is no secret. So a good tag says that the bytes are those that were sent,
-/// and that the sender meant this cluster; it does **not** say who sent them. Whoever knows the name can seal anything.
-/// Authenticated links, above, are for those who need to know.
+/// Without a keyring, the key is derived from the cluster name, which is public. A valid tag then rules out corruption and
+/// other clusters, but not forgery. With a keyring, each direction between two nodes has a secret key, and a valid tag
+/// proves that a member sent the datagram to this node. Neither mode detects a replayed datagram.
 #[derive(Clone)]
 pub struct Cluster {
-    keyed: Hmac<Sha256>,
+    public: Hmac<Sha256>,
+    keys: Option<Keyring>,
 }
 
 impl Cluster {
-    /// The cluster of this name.
+    /// Returns the cluster with this name, without authentication.
     #[must_use]
     pub fn new(name: &str) -> Cluster {
         let mut derive = keyed(LABEL);
         derive.update(name.as_bytes());
         let key = derive.finalize().into_bytes();
-        Cluster { keyed: keyed(&key) }
+        Cluster {
+            public: keyed(&key),
+            keys: None,
+        }
     }
 
-    /// The tag of these bytes.
+    /// Authenticates all datagrams as the owner of `keys`, whose id must be below 65,535.
     #[must_use]
-    pub fn tag(&self, bytes: &[u8]) -> Tag {
-        let mut mac = self.keyed.clone();
-        mac.update(bytes);
-        let full = mac.finalize().into_bytes();
-        let mut tag = [0; TAG_LEN];
-        tag.copy_from_slice(&full[..TAG_LEN]);
-        tag
+    pub fn with_keys(mut self, keys: Keyring) -> Cluster {
+        self.keys = Some(keys);
+        self
     }
 
-    /// Whether this is the tag of these bytes; takes the same time either way.
+    /// Returns whether datagrams are authenticated. Each datagram then has a single receiver.
     #[must_use]
-    pub fn verify(&self, bytes: &[u8], tag: &Tag) -> bool {
-        let mut mac = self.keyed.clone();
-        mac.update(bytes);
-        mac.verify_truncated_left(tag).is_ok()
+    pub const fn is_authenticated(&self) -> bool {
+        self.keys.is_some()
+    }
+
+    /// Returns the signer field of the header: the owner's id plus one, or zero without keys.
+    #[must_use]
+    pub fn signer(&self) -> [u8; 2] {
+        let id = |keys: &Keyring| u16::try_from(keys.owner().0).ok()?.checked_add(1);
+        self.keys.as_ref().and_then(id).unwrap_or(0).to_le_bytes()
+    }
+
+    /// Returns the tag of `bytes` for the receiver `to`, or `None` if there is no key for that receiver.
+    #[must_use]
+    pub fn tag(&self, bytes: &[u8], to: NodeId) -> Option<Tag> {
+        let mac = self.mac(bytes, |keys| keys.sending(to))?;
+        mac.finalize().into_bytes().first_chunk().copied()
+    }
+
+    /// Verifies the tag of `bytes` in constant time. `signer` is the field of their header.
+    #[must_use]
+    pub fn verify(&self, bytes: &[u8], signer: [u8; 2], tag: &Tag) -> bool {
+        let from = u16::from_le_bytes(signer).checked_sub(1);
+        self.mac(bytes, |keys| keys.receiving(NodeId(from?.into())))
+            .is_some_and(|mac| mac.verify_truncated_left(tag).is_ok())
+    }
+
+    fn mac(
+        &self,
+        bytes: &[u8],
+        key: impl FnOnce(&Keyring) -> Option<[u8; 32]>,
+    ) -> Option<Hmac<Sha256>> {
+        let mac = match &self.keys {
+            // Authenticated links use the same keys under a different label.
+            Some(keys) => keyed(&key(keys)?).chain_update(LABEL),
+            None => self.public.clone(),
+        };
+        Some(mac.chain_update(bytes))
     }
 }
 

@@ -19,9 +19,9 @@ pub struct Counts {
     pub bad_magic: u64,
     /// Refused: another version of the format.
     pub bad_version: u64,
-    /// Refused: a flag, or a reserved bit, that this version does not know.
+    /// Refused: the header names a signer, but this node has no keys.
     pub bad_flags: u64,
-    /// Refused: damaged, or from another cluster.
+    /// Refused: corrupted, forged, or from another cluster.
     pub bad_tag: u64,
     /// Refused: sealed, but its frames cannot be read.
     pub malformed: u64,

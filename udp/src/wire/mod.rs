@@ -1,6 +1,6 @@
 //! What is in a datagram: messages of the processes, packed, split and sealed.
 //!
-//! The format, version 1: a header of 4 bytes (magic `0x6D`, version, flags, a reserved zero), one or more frames in
+//! The format, version 1: a header of 4 bytes (magic `0x6D`, version, and the [signer](Cluster::signer)), one or more frames in
 //! postcard's encoding, and a tag of 16 bytes over all that stands before it. A frame is a whole message or a part of one.
 //! A datagram is never longer than [`DATAGRAM_MAX`], so no path that carries IPv6 cuts it up.
 //!
@@ -38,7 +38,7 @@ pub const FRAMES_MAX: usize = 64;
 /// The shortest part of a message, but for its last one: so a message is not cut into more pieces than it is worth.
 pub const PART_MIN: usize = 512;
 
-/// Magic, version, flags and a reserved byte.
+/// The header of an unauthenticated datagram: magic, version, and a signer field of zero.
 ///
 /// The magic is outside the ranges of first bytes that STUN, DTLS, TURN and RTP share a socket with (RFC 9443).
 const HEADER: [u8; 4] = [0x6D, 1, 0, 0];

@@ -7,7 +7,7 @@ use sim_core::kernel::time::SimTime;
 use super::fragments::{Fragments, Part};
 use super::frame::Frame;
 use super::{
-    Bounds, Cluster, Counts, DATAGRAM_MAX, DATAGRAM_MIN, FRAMES_MAX, HEADER, Message, TAG_LEN, Tag,
+    Bounds, Cluster, Counts, DATAGRAM_MAX, DATAGRAM_MIN, FRAMES_MAX, HEADER, Message, TAG_LEN,
 };
 
 /// Bytes of a frame with a short message: room is made for so many, and more when there are more.
@@ -34,9 +34,9 @@ pub enum Refusal {
     Magic,
     /// Another version of the format.
     Version,
-    /// A flag, or a reserved bit, that this version does not know.
+    /// The header names a signer, but this node has no keys.
     Flags,
-    /// Damaged, or from another cluster.
+    /// Corrupted, forged, or from another cluster.
     Tag,
     /// Sealed, but its frames cannot be read.
     Malformed,
@@ -152,17 +152,16 @@ impl Opener {
         if datagram[1] != HEADER[1] {
             return Err(Refusal::Version);
         }
-        if datagram[2..4] != HEADER[2..4] {
+        let signer = [datagram[2], datagram[3]];
+        if signer != HEADER[2..] && !self.cluster.is_authenticated() {
             return Err(Refusal::Flags);
         }
         match datagram.split_last_chunk::<TAG_LEN>() {
-            Some((bytes, tag)) if self.sealed(bytes, tag) => Ok(&bytes[HEADER.len()..]),
+            Some((bytes, tag)) if self.cluster.verify(bytes, signer, tag) => {
+                Ok(&bytes[HEADER.len()..])
+            }
             _ => Err(Refusal::Tag),
         }
-    }
-
-    fn sealed(&self, bytes: &[u8], tag: &Tag) -> bool {
-        self.cluster.verify(bytes, tag)
     }
 }
 
@@ -205,8 +204,8 @@ impl fmt::Display for Refusal {
             Refusal::TooLong => "too long for a datagram",
             Refusal::Magic => "not a datagram of this program",
             Refusal::Version => "another version of the format",
-            Refusal::Flags => "a flag that this version does not know",
-            Refusal::Tag => "damaged, or from another cluster",
+            Refusal::Flags => "authenticated, but this node has no keys",
+            Refusal::Tag => "corrupted, forged, or from another cluster",
             Refusal::Malformed => "its frames cannot be read",
             Refusal::TooManyFrames => "it has too many frames",
         })

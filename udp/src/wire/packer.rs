@@ -2,8 +2,10 @@
 
 use core::fmt;
 
+use sim_core::kernel::id::NodeId;
+
 use super::frame::{Frame, Head};
-use super::{Bounds, Cluster, DATAGRAM_MAX, FRAMES_MAX, HEADER, Message, PART_MIN, TAG_LEN};
+use super::{Bounds, Cluster, DATAGRAM_MAX, FRAMES_MAX, HEADER, Message, PART_MIN, TAG_LEN, To};
 
 /// Where the tag begins in the longest datagram.
 const FRAMES_END: usize = DATAGRAM_MAX - TAG_LEN;
@@ -21,6 +23,8 @@ pub struct Packer {
     end: usize,
     frames: usize,
     receivers: Vec<u8>,
+    /// The node whose key tags the current datagram, if datagrams are authenticated.
+    destination: NodeId,
 }
 
 /// Why a message cannot be sent.
@@ -29,6 +33,7 @@ pub enum TooLarge {
     /// Its body is longer than the bounds allow.
     Body,
     /// Its list of receivers takes too many bytes: some 500 at least, and 4,096 if their ids are dense.
+    /// An authenticated datagram has room for one receiver.
     Receivers,
 }
 
@@ -42,6 +47,7 @@ impl Packer {
         bounds.check();
         let mut buffer = [0; DATAGRAM_MAX];
         buffer[..HEADER.len()].copy_from_slice(&HEADER);
+        buffer[2..HEADER.len()].copy_from_slice(&cluster.signer());
         Packer {
             cluster: cluster.clone(),
             message_bytes_max: bounds.message_bytes_max as usize,
@@ -49,6 +55,7 @@ impl Packer {
             end: HEADER.len(),
             frames: 0,
             receivers: Vec::new(),
+            destination: NodeId::ALL,
         }
     }
 
@@ -63,6 +70,15 @@ impl Packer {
     pub fn push(&mut self, message: &Message, mut sink: impl FnMut(&[u8])) -> Result<(), TooLarge> {
         if message.body.len() > self.message_bytes_max {
             return Err(TooLarge::Body);
+        }
+        if self.cluster.is_authenticated() {
+            let To::One(to) = message.to else {
+                return Err(TooLarge::Receivers);
+            };
+            if to != self.destination {
+                self.flush(&mut sink);
+                self.destination = to;
+            }
         }
         // The list moves out while a head borrows it.
         let mut receivers = core::mem::take(&mut self.receivers);
@@ -82,10 +98,11 @@ impl Packer {
         if self.frames == 0 {
             return;
         }
-        let tag = self.cluster.tag(&self.buffer[..self.end]);
-        let end = self.end + TAG_LEN;
-        self.buffer[self.end..end].copy_from_slice(&tag);
-        sink(&self.buffer[..end]);
+        if let Some(tag) = self.cluster.tag(&self.buffer[..self.end], self.destination) {
+            let end = self.end + TAG_LEN;
+            self.buffer[self.end..end].copy_from_slice(&tag);
+            sink(&self.buffer[..end]);
+        }
         self.end = HEADER.len();
         self.frames = 0;
     }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use abstractions::link::Keyring;
 use proptest::prelude::*;
 use proptest::test_runner::Config;
 use rand::seq::{IndexedRandom, SliceRandom};
@@ -70,7 +71,7 @@ fn sealed(frames: &[Frame<'_>]) -> Vec<u8> {
 }
 
 fn seal(mut bytes: Vec<u8>) -> Vec<u8> {
-    let tag = cluster().tag(&bytes);
+    let tag = cluster().tag(&bytes, NodeId(0)).unwrap();
     bytes.extend_from_slice(&tag);
     bytes
 }
@@ -789,4 +790,36 @@ fn a_flood_of_first_parts_is_bounded() {
         checked.open(&part(&flood, 0, 600, 65_536), at(0)).unwrap();
     }
     assert!(checked.counts().evicted > 1_900);
+}
+
+#[test]
+fn only_members_can_send_to_a_node_with_keys() {
+    let member = |seed, node| cluster().with_keys(Keyring::of_seed(seed, NodeId(node)));
+    let open = |sender: Cluster, receiver: Cluster| {
+        let mut packer = Packer::new(&sender, &Bounds::STANDARD);
+        let mut opener = Opener::new(&receiver, &Bounds::STANDARD);
+        let mut result = None;
+        packer.push(&message(1, 8), |_| ()).unwrap();
+        packer.flush(|datagram| result = Some(opener.open(datagram, at(0), |_| ())));
+        result.unwrap()
+    };
+    // The message is from node 1 to node 2.
+    assert_eq!(open(member(7, 1), member(7, 2)), Ok(()));
+    assert_eq!(open(cluster(), member(7, 2)), Err(Refusal::Tag), "no keys");
+    assert_eq!(
+        open(member(8, 1), member(7, 2)),
+        Err(Refusal::Tag),
+        "other keys"
+    );
+    assert_eq!(
+        open(member(7, 1), member(7, 3)),
+        Err(Refusal::Tag),
+        "redirected"
+    );
+    assert_eq!(
+        open(member(7, 1), member(7, 1)),
+        Err(Refusal::Tag),
+        "reflected"
+    );
+    assert_eq!(open(member(7, 1), cluster()), Err(Refusal::Flags));
 }

@@ -130,16 +130,24 @@ impl Keyring {
         }
     }
 
-    /// The key of what the owner sends to `to`, if it has one.
-    fn sending(&self, to: NodeId) -> Option<[u8; 32]> {
+    /// Returns the node that holds these keys.
+    #[must_use]
+    pub const fn owner(&self) -> NodeId {
+        self.owner
+    }
+
+    /// Returns the key for messages from the owner to `to`, or `None` for an unknown peer.
+    #[must_use]
+    pub fn sending(&self, to: NodeId) -> Option<[u8; 32]> {
         match &self.keys {
             Keys::Drawn(master) => Some(pair(master, self.owner, to)),
             Keys::Agreed(keys) => with(keys, to).map(|keys| keys.sending),
         }
     }
 
-    /// The key of what `from` sends to the owner, if it has one.
-    fn receiving(&self, from: NodeId) -> Option<[u8; 32]> {
+    /// Returns the key for messages from `from` to the owner, or `None` for an unknown peer.
+    #[must_use]
+    pub fn receiving(&self, from: NodeId) -> Option<[u8; 32]> {
         match &self.keys {
             Keys::Drawn(master) => Some(pair(master, from, self.owner)),
             Keys::Agreed(keys) => with(keys, from).map(|keys| keys.receiving),
