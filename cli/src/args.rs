@@ -38,6 +38,7 @@ use crate::view::ViewArgs;
 #[derive(Debug, Parser)]
 #[command(
     name = "stormglass",
+    bin_name = "stormglass",
     version = version(),
     arg_required_else_help = true,
     infer_subcommands = false,

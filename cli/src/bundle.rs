@@ -1,21 +1,29 @@
 //! `stormglass bundle`: a run as one file, for others. What they read of it here says whether it is still the same run.
 
 use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use scenarios::bundle::{Versions, has_recordings, is_bundle, pack, unpack, versions_of};
 use scenarios::folder;
+use scenarios::folder::{Files, TraceFile};
 use scenarios::format::Trace as Level;
+use scenarios::format::{Overrides, read};
+use scenarios::json;
 use scenarios::registry::Registry;
+use scenarios::run::run_into;
 use scenarios::run::{Options, run};
+use scenarios::trace::Header;
 use serde_json::Value;
 use sim_core::trace::{MODEL_VERSION, fingerprint_text};
 
+use crate::build::build;
 use crate::exit::Exit;
 use crate::files;
 use crate::out::Out;
 use crate::plan::{program, quoted};
+use crate::screen::{self, RunName, RunReport};
 use crate::trace::refused;
 use crate::view::{folder_of, resolved};
 use crate::write::write_file;
@@ -88,14 +96,76 @@ pub fn own_name(root: &Path, folder: &Path) -> String {
     parts[last..].join("-")
 }
 
-/// Does a run that was handed over once more, and says whether it is the same here. Of all other runs nothing is said.
-pub fn tell_same(out: Out, registry: &Registry, root: &Path, named: &str) {
-    if is_bundle(Path::new(named)) {
-        // Whoever reads the run says what is wrong with it.
-        if let Ok(folder) = unpack(root, Path::new(named)) {
-            tell(out, &folder, done_again(registry, &folder).as_deref());
-        }
+/// Re-executes the run in a bundle before a command presents its results. Ignores other kinds of run.
+///
+/// The stored report and trace are untrusted. If the fingerprints match, they are replaced with those
+/// of the re-execution. Otherwise a warning says that they are unverified.
+pub fn verify(out: Out, registry: &Registry, root: &Path, named: &str) {
+    let path = Path::new(named);
+    // The command itself reports a bundle that cannot be unpacked.
+    let Some(Ok(folder)) = is_bundle(path).then(|| unpack(root, path)) else {
+        return;
+    };
+    if has_recordings(&folder) {
+        return out.complain(format_args!(
+            "warning: the stored report and trace are unverified; `{} replay {}` checks the recordings",
+            program(),
+            quoted(named)
+        ));
     }
+    if tell(out, &folder, done_again(registry, &folder).as_deref())
+        && let Err(error) = regenerate(out, registry, &folder, named)
+    {
+        out.complain(format_args!(
+            "warning: the stored report and trace are unverified: {error}"
+        ));
+    }
+}
+
+/// Replaces the results in an unpacked bundle with those of a re-execution.
+fn regenerate(out: Out, registry: &Registry, folder: &Path, named: &str) -> io::Result<()> {
+    let path = folder.join(folder::RESOLVED);
+    let mut sources = files::graphs(registry);
+    let file = sources.add(path.display().to_string(), fs::read_to_string(&path)?);
+    let scenario = read(&sources, file, &Overrides::default(), registry.entries()).scenario;
+    let scenario = scenario.ok_or_else(|| io::Error::other("the scenario cannot be read"))?;
+    let traced = !matches!(scenario.trace, Level::Off | Level::Summary);
+    let header = Header::of(&scenario, screen::params(&scenario));
+    let create = || TraceFile::create(folder, Path::new(""), &header);
+    let mut trace = traced.then(create).transpose()?;
+    let run = match &mut trace {
+        Some(trace) => run_into(&scenario, Options::default(), trace.sink()),
+        None => run(&scenario, Options::default()),
+    };
+    let again = format!("{} run {}", program(), quoted(named));
+    let called = RunName {
+        name: quoted(named),
+        flag: String::new(),
+    };
+    let report = RunReport {
+        sources: &sources,
+        scenario: &scenario,
+        run: &run,
+        traced,
+        again: &again,
+        called: &called,
+        twice: false,
+        wall: None,
+        time: "virtual time",
+    };
+    let files = Files {
+        scenario: &scenario,
+        id: PathBuf::new(),
+        result: &json::run(&sources, &scenario, &run, &again),
+        report: &report.screen(out.plain(), None),
+        fingerprint: run.fingerprint,
+        metrics: &run.metrics.all(),
+        wall_ms: 0,
+        build: build(out),
+    };
+    folder::write_results(folder, &files, Ok(trace))?
+        .no_trace
+        .map_or(Ok(()), Err)
 }
 
 /// Says whether the run in this folder, which was handed over, has the same fingerprint here; `None` if it cannot be done here. True
@@ -118,10 +188,10 @@ pub fn tell(out: Out, folder: &Path, here: Option<&str>) -> bool {
             "note: this program does the same run, fingerprint {here}"
         )),
         Some(here) => out.complain(format_args!(
-            "warning: this program does another run, fingerprint {here} instead of {there}{by}"
+            "warning: this program does another run, fingerprint {here} instead of {there}{by}; the stored report and trace are unverified"
         )),
         None => out.complain(format_args!(
-            "warning: this program cannot do this run{by}: it is shown as it was recorded"
+            "warning: this program cannot do this run{by}: the stored report and trace are unverified"
         )),
     }
     here == Some(there)

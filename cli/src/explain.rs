@@ -12,7 +12,6 @@ use scenarios::registry::Registry;
 use sim_core::kernel::property::Kind;
 use sim_core::trace::causes;
 
-use crate::bundle::tell_same;
 use crate::exit::Exit;
 use crate::fields::Reference;
 use crate::list;
@@ -34,10 +33,6 @@ pub struct ExplainArgs {
 /// Explains whatever `args.what` names.
 pub fn explain(out: Out, registry: &Registry, args: &ExplainArgs) -> Exit {
     let what = args.what.as_str();
-    // Who asks for an event has seen the report.
-    if !what.contains('#') {
-        tell_same(out, registry, &args.out, what);
-    }
     let explained = if let Some((run, event)) = what.rsplit_once('#') {
         event_of(out, args, run, event)
     } else if what == "latest"
@@ -128,10 +123,11 @@ const WORDS: [(&str, &str); 15] = [
     ),
     (
         "within",
-        "`eventually agreement within 1s`: so long may something be owed. The time counts from when it is owed, as from a cast on; \
-         but not before the last trouble is over: the last restart of a node, heal of a partition or end of any other fault, and \
-         the global stabilisation time. A fault that comes again and again without an end is no reason to wait. If something was \
-         owed when the trouble ended, the report says how long it then took.",
+        "`eventually agreement within 1s`: the deadline for each obligation, counted from the event that creates it, such as a \
+         broadcast. A temporary fault that fires before the deadline expires restarts it from the end of that fault, and so does \
+         the global stabilization time. A fault that never fires, fires later, or recurs forever extends nothing. A \
+         partition fires when it blocks its first message. If an \
+         obligation was pending when the last fault ended, the report shows how long it took from then.",
     ),
     (
         "for",
@@ -163,7 +159,7 @@ const WORDS: [(&str, &str); 15] = [
     (
         "recovery",
         "`recovery(success_ratio >= 0.9) <= 3s`: within so long after the last trouble the metric is good again, and stays so. It is \
-         looked at over tenths of that time.",
+         evaluated over windows of one tenth of that time. A window in which calls are pending and none completes is not recovered.",
     ),
 ];
 

@@ -1,10 +1,11 @@
 //! `stormglass judge`: is a history that others have recorded linearizable?
 
-use std::fs;
-use std::path::PathBuf;
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use scenarios::history::{self, Judged};
+use scenarios::history::{self, InitialValue, Judged};
 
 use crate::exit::Exit;
 use crate::out::Out;
@@ -18,6 +19,24 @@ pub struct JudgeArgs {
     /// What the operations are about; each key by itself
     #[arg(long, value_name = "MODEL", default_value = "register")]
     pub model: Model,
+    /// Initial value of every register [default: nil]
+    #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
+    pub initial: Option<InitialValue>,
+    /// Meaning of a value with two elements, such as `[1 2]` [default: inferred]
+    #[arg(long, value_name = "MEANING")]
+    pub pairs: Option<Pairs>,
+    /// Approximate memory limit of the search; reaching it makes the result inconclusive
+    #[arg(long, value_name = "SIZE", default_value = "1GiB", value_parser = crate::args::size)]
+    pub memory: u64,
+}
+
+/// The meaning of a value with two elements.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Pairs {
+    /// A key and its value, as `jepsen.independent` writes them
+    KeyValue,
+    /// A single value
+    Value,
 }
 
 /// What the operations are about.
@@ -28,12 +47,30 @@ pub enum Model {
     Register,
     /// enqueue, dequeue
     Queue,
+    /// acquire, release
+    Mutex,
+    /// add, remove, read
+    Set,
+}
+
+/// Reads a history file of at most 256 MiB.
+fn read(path: &Path) -> io::Result<String> {
+    const BYTES_MAX: u64 = 256 << 20;
+    let mut file = File::open(path)?.take(BYTES_MAX + 1);
+    let mut text = String::new();
+    file.read_to_string(&mut text)?;
+    if file.limit() == 0 {
+        return Err(io::Error::other(
+            "the history is larger than 256 MiB; split it by key",
+        ));
+    }
+    Ok(text)
 }
 
 /// Judges a history.
 pub fn judge(out: Out, args: &JudgeArgs) -> Exit {
     let path = args.history.display();
-    let text = match fs::read_to_string(&args.history) {
+    let text = match read(&args.history) {
         Ok(text) => text,
         Err(_) if args.history.is_dir() => {
             out.complain(format_args!(
@@ -49,8 +86,25 @@ pub fn judge(out: Out, args: &JudgeArgs) -> Exit {
     let model = match args.model {
         Model::Register => history::Model::Register,
         Model::Queue => history::Model::Queue,
+        Model::Mutex => history::Model::Mutex,
+        Model::Set => history::Model::Set,
     };
-    let judged = match history::check(&text, model) {
+    if args.initial.is_some() && args.model != Model::Register {
+        out.complain(
+            "error: `--initial` applies only to `--model register`; the other models start empty",
+        );
+        return Exit::Usage;
+    }
+    let options = history::Options {
+        model,
+        initial: args.initial.clone(),
+        pairs: args.pairs.map(|pairs| match pairs {
+            Pairs::KeyValue => history::Pairs::KeyValue,
+            Pairs::Value => history::Pairs::Value,
+        }),
+        memory: args.memory,
+    };
+    let judged = match history::check(&text, &options) {
         Ok(judged) => judged,
         Err(error) => {
             out.complain(format_args!("error: {path}, {error}"));
@@ -76,10 +130,16 @@ fn told(judged: &Judged) -> (String, Exit) {
             key => format!(" of {key}"),
         };
         let around = wrong.around.join("\n       ");
-        let text = format!(
+        let mut text = format!(
             "FAIL   not linearizable: {size}\n  ✘ the history{of}: {}\n  why  {around}\n",
             wrong.what
         );
+        if let Some(value) = &wrong.unwritten {
+            let option = crate::plan::quoted(value);
+            text += &format!(
+                "  hint {value} was never written; if it is the initial value, add `--initial {option}`\n"
+            );
+        }
         return (text, Exit::Violated);
     }
     match judged.undecided.as_slice() {
@@ -87,11 +147,15 @@ fn told(judged: &Judged) -> (String, Exit) {
             "?      there is no operation in it\n".to_owned(),
             Exit::Nothing,
         ),
+        _ if judged.completed == 0 => (
+            format!("?      inconclusive: no operation completed ({size})\n"),
+            Exit::Inconclusive,
+        ),
         [] => (format!("PASS   linearizable: {size}\n"), Exit::Held),
         some => {
             let count = some.len();
             let text = format!(
-                "?      undecided for {count} of {keys} object{}: the search took too long\n",
+                "?      inconclusive for {count} of {keys} object{}: the search reached its step limit or `--memory`\n",
                 s(keys)
             );
             (text, Exit::Inconclusive)

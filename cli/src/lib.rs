@@ -50,6 +50,7 @@ mod view;
 mod write;
 
 use std::fmt;
+use std::path::Path;
 use std::process::exit;
 use std::thread;
 
@@ -90,8 +91,8 @@ pub mod property {
     pub use sim_core::kernel::distribution::Distribution;
     pub use sim_core::kernel::invariant::{Invariant, Process};
     pub use sim_core::kernel::property::{
-        Adapted, End, Fact, FailurePattern, Fate, Finding, Kind, Measure, Metric, Moment,
-        Obligation, Obligations, Property, Quantity, Settlement, Violation,
+        Adapted, Disruptions, End, Fact, FailurePattern, Fate, Finding, Kind, Measure, Metric,
+        Moment, Obligation, Obligations, Property, Quantity, Settlement, Violation,
     };
     pub use sim_core::kernel::time::SimTime;
 }
@@ -130,7 +131,30 @@ fn parse_and_run(registry: &Registry) -> ! {
     exit(code.code())
 }
 
+/// Returns the runs whose stored report or trace a command presents, each with its runs directory.
+fn stored_runs(command: &Command) -> Vec<(&Path, &str)> {
+    let (root, runs): (&Path, Vec<&str>) = match command {
+        Command::Show(args) => (&args.out, vec![&args.run]),
+        Command::Trace(args) => (&args.out, vec![&args.run]),
+        Command::Export(args) => (&args.runs, vec![&args.run]),
+        Command::Diff(args) => (&args.out, vec![&args.first, &args.second]),
+        Command::View(args) => (&args.runs, args.run.iter().map(String::as_str).collect()),
+        Command::Explain(args) => {
+            let run = args
+                .what
+                .rsplit_once('#')
+                .map_or(&*args.what, |(run, _)| run);
+            (&args.out, vec![run])
+        }
+        _ => return Vec::new(),
+    };
+    runs.into_iter().map(|run| (root, run)).collect()
+}
+
 fn command(out: Out, registry: &Registry, command: &Command) -> Exit {
+    for (root, run) in stored_runs(command) {
+        bundle::verify(out, registry, root, run);
+    }
     match command {
         Command::Run(args) => run::run(out, registry, args),
         Command::Check(args) => check::check(out, registry, args),
@@ -148,8 +172,8 @@ fn command(out: Out, registry: &Registry, command: &Command) -> Exit {
         Command::View(args) => view::view(out, registry, args),
         Command::Diff(args) => diff::diff(out, registry, args),
         Command::Bundle(args) => bundle::bundle(out, registry, args),
-        Command::Export(args) => export::export(out, registry, args),
-        Command::Trace(args) => trace::trace(out, args),
+        Command::Export(args) => export::export(out.exiting_on_closed_pipe(), registry, args),
+        Command::Trace(args) => trace::trace(out.exiting_on_closed_pipe(), args),
         Command::Udp(command) => udp::udp(out, registry, command),
         Command::Replay(args) => udp::replay(out, registry, args),
         Command::Keygen(args) => udp::keygen(out, args),

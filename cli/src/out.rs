@@ -27,6 +27,7 @@ pub struct Out {
     colour: bool,
     colour_errors: bool,
     quiet: bool,
+    exits_on_closed_pipe: bool,
 }
 
 impl Out {
@@ -45,6 +46,15 @@ impl Out {
             colour: wanted(io::stdout().is_terminal()),
             colour_errors: wanted(io::stderr().is_terminal()),
             quiet,
+            exits_on_closed_pipe: false,
+        }
+    }
+
+    /// Makes a closed pipe end the program successfully. Only for commands whose exit code is not a verdict.
+    pub const fn exiting_on_closed_pipe(self) -> Out {
+        Out {
+            exits_on_closed_pipe: true,
+            ..self
         }
     }
 
@@ -80,9 +90,9 @@ impl Out {
         }
     }
 
-    /// Writes a piece of the answer. A closed pipe ends the program quietly; any other failure is exit 74.
+    /// Writes a piece of the answer. Output to a closed pipe is discarded, and any other failure is exit 74.
     pub fn answer(self, text: impl Display) {
-        self.bytes(in_order(text.to_string()).as_bytes());
+        self.bytes(escaped(text.to_string(), self.colour).as_bytes());
     }
 
     /// The same for what is no text.
@@ -90,7 +100,11 @@ impl Out {
         let written = io::stdout().lock().write_all(bytes);
         match written.and_then(|()| io::stdout().lock().flush()) {
             Ok(()) => (),
-            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => exit(0),
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
+                if self.exits_on_closed_pipe {
+                    exit(0);
+                }
+            }
             Err(error) => {
                 self.complain(format_args!("error: cannot write the answer: {error}"));
                 exit(Exit::Io.code());
@@ -101,7 +115,11 @@ impl Out {
     /// Writes a warning or an error.
     pub fn complain(self, text: impl Display) {
         // Whoever closed standard error does not want to hear of it.
-        let _ = writeln!(io::stderr().lock(), "{}", in_order(text.to_string()));
+        let _ = writeln!(
+            io::stderr().lock(),
+            "{}",
+            escaped(text.to_string(), self.colour_errors)
+        );
     }
 
     /// Is less to be said on standard error?
@@ -117,17 +135,30 @@ impl Out {
     }
 }
 
-/// Escapes what would reorder or hide the text around it, as JSON does. Control characters stay: colours are some.
-fn in_order(text: String) -> String {
-    let is_fine = |c: char| c.is_control() || is_harmless(c);
-    if text.is_ascii() || text.chars().all(is_fine) {
+/// Escapes control characters and bidirectional overrides as JSON does, so that untrusted text cannot
+/// control the terminal. With `colour`, sequences that only set a color or intensity pass through.
+fn escaped(text: String, colour: bool) -> String {
+    let is_safe = |c: char| matches!(c, '\n' | '\t') || is_harmless(c);
+    if text.chars().all(is_safe) {
         return text;
     }
-    let shown = |c: char| match is_fine(c) {
-        true => c.to_string(),
-        false => format!("\\u{:04x}", u32::from(c)),
-    };
-    text.chars().map(shown).collect()
+    let mut result = String::with_capacity(text.len());
+    for (index, c) in text.char_indices() {
+        let rest = &text[index..];
+        if is_safe(c) || rest.starts_with("\r\n") || colour && starts_with_color(rest) {
+            result.push(c);
+        } else {
+            result.push_str(&format!("\\u{:04x}", u32::from(c)));
+        }
+    }
+    result
+}
+
+fn starts_with_color(text: &str) -> bool {
+    matches!(
+        text.as_bytes(),
+        [0x1b, b'[', b'0'..=b'2', b'm', ..] | [0x1b, b'[', b'3' | b'9', b'1'..=b'7', b'm', ..]
+    )
 }
 
 /// Somebody's text, fit for one line of a terminal.
@@ -198,7 +229,21 @@ mod tests {
     #[test]
     fn nothing_reorders_what_is_printed() {
         let text = "\u{1b}[32ma\u{202e}b\u{2066}\n";
-        assert_eq!(in_order(text.to_owned()), "\u{1b}[32ma\\u202eb\\u2066\n");
+        assert_eq!(
+            escaped(text.to_owned(), true),
+            "\u{1b}[32ma\\u202eb\\u2066\n"
+        );
+        assert_eq!(escaped("\u{1b}[32m".to_owned(), false), "\\u001b[32m");
+        // Clear the screen, conceal text, set the window title, overwrite the line, and an 8-bit CSI.
+        for attack in [
+            "\u{1b}[2J",
+            "\u{1b}[8m",
+            "\u{1b}]0;x\u{7}",
+            "a\rb",
+            "\u{9b}2J",
+        ] {
+            assert!(escaped(attack.to_owned(), true).chars().all(is_harmless));
+        }
         assert_eq!(harmless("a\u{1b}[2J\n"), "a\\u{1b}[2J\\u{a}");
         assert_eq!(harmless("später"), "später");
     }

@@ -20,7 +20,6 @@ use crate::exit::Exit;
 use crate::files;
 use crate::interrupt;
 use crate::out::Out;
-use crate::panics;
 use crate::plan::{self, Planned, plan, quoted};
 use crate::profile::Profile;
 use crate::progress::Progress;
@@ -193,7 +192,6 @@ pub fn run_all(out: Out, args: &RunArgs, sources: &Sources, planned: &[Planned])
         let again = again(this, args);
         let called = called(scenario, many.is_some() || args.more_follow, args);
         let document = json::run(sources, scenario, &run, &again);
-        let panic_place = panics::place();
         let mut shown = screen::RunReport {
             sources,
             scenario,
@@ -209,7 +207,7 @@ pub fn run_all(out: Out, args: &RunArgs, sources: &Sources, planned: &[Planned])
             scenario,
             id: folder::id(scenario),
             result: &document,
-            report: &shown.screen(out.plain(), None, panic_place.as_deref()),
+            report: &shown.screen(out.plain(), None),
             fingerprint: run.fingerprint,
             metrics: &run.metrics.all(),
             wall_ms: u64::try_from(wall.as_millis()).unwrap_or(u64::MAX),
@@ -230,7 +228,7 @@ pub fn run_all(out: Out, args: &RunArgs, sources: &Sources, planned: &[Planned])
                 if line_above && run.verdict != Verdict::Pass {
                     out.answer("\n");
                 }
-                out.answer(shown.screen(out, many, panic_place.as_deref()));
+                out.answer(shown.screen(out, many));
             }
             match &saved {
                 Ok(Saved { path, .. }) if !args.json && many.is_none() => {

@@ -64,19 +64,23 @@ pub fn params(scenario: &Scenario) -> String {
         .join(" ")
 }
 
+/// The hint that follows a report of nondeterminism.
+pub const NONDETERMINISM_CAUSES: &str = "likely causes: `rand::rng()` or `thread_rng()` (use `fx.pick`), iterating over a `HashMap` or `HashSet` \
+    (use `BTreeMap`), the system clock (use `fx.now`), static state, or threads";
+
 impl RunReport<'_> {
     /// The screen: whole, or a short form for one of `many` runs that passed, with names of at most so many characters.
-    pub fn screen(&self, out: Out, many: Option<usize>, panic_place: Option<&str>) -> String {
+    pub fn screen(&self, out: Out, many: Option<usize>) -> String {
         let mut text = String::new();
         // Writing to a String cannot fail.
         let _ = match many {
             Some(width) if self.run.verdict == Verdict::Pass => self.short(&mut text, out, width),
             Some(_) => {
-                let written = self.whole(&mut text, out, panic_place);
+                let written = self.whole(&mut text, out);
                 text.push('\n');
                 written
             }
-            None => self.whole(&mut text, out, panic_place),
+            None => self.whole(&mut text, out),
         };
         text
     }
@@ -138,7 +142,7 @@ impl RunReport<'_> {
         }
     }
 
-    fn whole(&self, text: &mut String, out: Out, panic_place: Option<&str>) -> std::fmt::Result {
+    fn whole(&self, text: &mut String, out: Out) -> std::fmt::Result {
         self.head(text, out)?;
         if let Some(panicked) = &self.run.panicked {
             let (at, event) = (panicked.at.at, panicked.at.event);
@@ -148,8 +152,11 @@ impl RunReport<'_> {
                 out.style(Style::Bad, "✘"),
                 panicked.message
             )?;
-            if let Some(place) = panic_place {
-                writeln!(text, "    at {place}")?;
+            if let Some(location) = &panicked.location {
+                writeln!(text, "    at {location}")?;
+            }
+            for (index, reason) in panicked.why.iter().enumerate() {
+                self.reason(text, out, reason, index == 0)?;
             }
         }
         let width = self
@@ -185,15 +192,18 @@ impl RunReport<'_> {
                 "\n  {} two runs were different: {first} and {second}",
                 out.style(Style::Bad, "✘")
             )?;
-            for (which, line) in ["first ", "second"].into_iter().zip(&difference.lines) {
+            if difference.lines.iter().any(Option::is_some) {
+                for (which, line) in ["first ", "second"].into_iter().zip(&difference.lines) {
+                    let line = line.as_deref().unwrap_or("(nothing recorded here)");
+                    writeln!(text, "    {which} {}", line.trim_end())?;
+                }
+            } else {
                 writeln!(
                     text,
-                    "    {which} {}",
-                    line.as_deref()
-                        .unwrap_or("(nothing recorded here)")
-                        .trim_end()
+                    "    `--twice --trace full` shows the first event that differs"
                 )?;
             }
+            writeln!(text, "    {NONDETERMINISM_CAUSES}")?;
         }
         self.foot(text, out)
     }
@@ -400,6 +410,11 @@ impl RunReport<'_> {
         }
         let twice = if self.twice { ", twice the same" } else { "" };
         let (word, style, detail) = match run.verdict {
+            Verdict::Pass if all == 0 => (
+                "DONE",
+                Style::Unsure,
+                format!("   no assertions: nothing was checked{twice}"),
+            ),
             Verdict::Pass => {
                 let broken = self.broken(", ");
                 (

@@ -19,6 +19,7 @@ use crate::out::Out;
 use crate::plan::{self, Planned, quoted};
 use crate::progress::Progress;
 use crate::run::{RunArgs, run_all};
+use crate::screen::NONDETERMINISM_CAUSES;
 use crate::trace::refused;
 
 /// Where run folders go if nothing is said.
@@ -68,10 +69,17 @@ pub fn shrink(out: Out, registry: &Registry, args: &ShrinkArgs) -> Exit {
         return Exit::Usage;
     };
     let options = Options {
+        twice: true,
         without_reasons: true,
         ..Options::default()
     };
     let done = run(&scenario, options);
+    if done.verdict == Verdict::Nondeterministic {
+        out.complain(format_args!(
+            "error: {path}: two runs with the same seed differ, so the failure cannot be minimized\n{NONDETERMINISM_CAUSES}"
+        ));
+        return Exit::Nondeterminism;
+    }
     let failures = Failure::all(&done);
     let Some(failure) = failures.first() else {
         let verdict = match done.verdict {
@@ -153,7 +161,7 @@ pub fn keep(
         1 => format!("{words}.ron"),
         _ => format!("{words}-{number}.ron"),
     });
-    let made = fs::create_dir_all(folder);
+    let made = fs::create_dir_all(folder).map_err(|error| folder::at(folder, &error));
     let text = shrunk.text_in(folder);
     let is_free = |path: &PathBuf| {
         !path.exists() || fs::read_to_string(path).is_ok_and(|other| other == text)
@@ -162,7 +170,7 @@ pub fn keep(
     let path = paths.find(is_free).unwrap_or_else(|| folder.to_owned());
     let shown = path.display().to_string();
     out.answer(format_args!("{text}\n"));
-    let written = made.and_then(|()| fs::write(&path, &text));
+    let written = made.and_then(|()| folder::put(&path, text.as_bytes()));
     let mut sources = surroundings.sources.clone();
     let registry = surroundings.registry;
     let mut exit = Exit::Held;
@@ -170,14 +178,19 @@ pub fn keep(
         planned.again = Some(format!("{} run {}", plan::program(), quoted(&shown)));
         let ran = run_all(out, args, &sources, &[planned]);
         // That it fails is as it should be.
-        exit = if ran == Exit::Io { ran } else { exit };
+        if matches!(ran, Exit::Io | Exit::Nondeterminism) {
+            exit = ran;
+        }
     }
     match written {
         Ok(()) => {
             out.answer(format_args!("small  {shown}\n"));
             exit
         }
-        Err(error) => complain(out, &path, &error),
+        Err(error) => {
+            out.complain(format_args!("error: {error}"));
+            Exit::Io
+        }
     }
 }
 

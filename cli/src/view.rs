@@ -14,7 +14,6 @@ use serde_json::Value;
 use sim_core::trace::{fingerprint_text, first_difference};
 use viz::view::{Course, Split, State, Stood, Viewed, page};
 
-use crate::bundle::tell_same;
 use crate::exit::Exit;
 use crate::files;
 use crate::out::Out;
@@ -56,7 +55,6 @@ const CLOSE_MAX: u64 = 1_000;
 pub fn view(out: Out, registry: &Registry, args: &ViewArgs) -> Exit {
     let (mut seen, mut folders) = (Vec::new(), Vec::new());
     for run in &args.run {
-        tell_same(out, registry, &args.runs, run);
         let known = look(out, registry, &args.runs, run);
         let known =
             known.and_then(|(mut one, folder)| Ok((one.courses(&args.over_time)?, one, folder)));
@@ -175,6 +173,12 @@ pub fn look(
     let scenario = resolved(registry, &folder.join(folder::RESOLVED));
     let again = scenario.as_ref().and_then(|it| again(it, &result));
     let is_again = again.is_some();
+    if result["verdict"] == "nondeterministic" {
+        out.complain(format_args!(
+            "warning: this run is nondeterministic, and is shown as recorded\n{}",
+            crate::screen::NONDETERMINISM_CAUSES
+        ));
+    }
     let mut playback = match again {
         Some(playback) => playback,
         None => Playback {
@@ -215,7 +219,7 @@ pub fn page_of(registry: &Registry, path: &Path) -> Option<String> {
     scenario.trace = Level::Full;
     let mut run = run::run(&scenario, Options::default());
     let mut playback = if run.metrics.events <= CLOSE_MAX {
-        playback(&scenario)?
+        playback(&scenario).filter(|playback| playback.fingerprint == run.fingerprint)?
     } else {
         Playback {
             trace: run.trace.take()?,

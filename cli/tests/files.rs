@@ -1,5 +1,8 @@
 //! Scenarios that name files: what a run leaves elsewhere finds them, and what changes in them is noticed.
 
+#[path = "files/verdicts.rs"]
+mod verdicts;
+
 use std::fs;
 use std::path::Path;
 use std::process::Command;

@@ -115,7 +115,7 @@ impl RealRun<'_> {
             at: outcome.at,
             event: outcome.events,
         };
-        let panicked = cluster.panic.map(|message| Panicked { at, message });
+        let panicked = cluster.panic.map(|message| Panicked::new(at, message));
         Ok(RealOutcome {
             outcome,
             panicked,

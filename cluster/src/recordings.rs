@@ -102,7 +102,17 @@ impl RecordingFile {
     /// If `registry` lacks its protocol.
     pub fn scenario(&self, sources: &mut Sources, registry: &Registry) -> io::Result<Scenario> {
         let header = &self.recorded.header;
-        let place = Path::new(&header.file).with_file_name("recorded.ron");
+        // A recording from a bundle is untrusted, so its files are looked up in the bundle.
+        let is_bundled = self
+            .path
+            .with_file_name(scenarios::bundle::VERSIONS)
+            .exists();
+        let beside = if is_bundled {
+            &self.path
+        } else {
+            Path::new(&header.file)
+        };
+        let place = beside.with_file_name("recorded.ron");
         let source = sources.add(place.display().to_string(), header.scenario.as_str());
         let reading = read(sources, source, &Overrides::default(), registry.entries());
         reading.scenario.ok_or_else(|| {

@@ -28,5 +28,6 @@ pub mod publish_subscribe;
 pub mod queue;
 pub mod raft;
 pub mod register;
+pub mod request_ids;
 pub mod rpc;
 pub mod saga;

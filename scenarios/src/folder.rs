@@ -107,6 +107,21 @@ pub fn write(
     fs::create_dir_all(&folder).map_err(|error| at(&folder, &error))?;
     let resolved = files.scenario.resolved_in(&folder);
     put(&folder.join(RESOLVED), resolved.as_bytes())?;
+    let saved = write_results(&folder, files, trace)?;
+    index(root, files)?;
+    point_latest(root, &folder)?;
+    Ok(saved)
+}
+
+/// Writes a run's report, result, metrics and trace into an existing directory.
+///
+/// # Errors
+/// If the file system fails. The message includes the path.
+pub fn write_results(
+    folder: &Path,
+    files: &Files<'_>,
+    trace: io::Result<Option<TraceFile>>,
+) -> io::Result<Saved> {
     let mut result = serde_json::to_string_pretty(files.result).map_err(io::Error::other)?;
     result.push('\n');
     put(&folder.join(RESULT), result.as_bytes())?;
@@ -123,15 +138,13 @@ pub fn write(
     let trace_ends_at = trace.as_ref().ok().and_then(end);
     let no_trace = match trace {
         Ok(Some(trace)) => trace.finish(files.fingerprint).err(),
-        Ok(None) => absent(&folder).err(),
+        Ok(None) => absent(folder).err(),
         Err(error) => Some(error),
     };
     let host = serde_json::json!({ "build": files.build, "wall_ms": files.wall_ms });
     put(&folder.join(HOST), format!("{host}\n").as_bytes())?;
-    index(root, files)?;
-    point_latest(root, &folder)?;
     Ok(Saved {
-        path: folder,
+        path: folder.to_owned(),
         no_trace,
         trace_full_at,
         trace_ends_at,
@@ -254,11 +267,17 @@ fn temporary(path: &Path) -> PathBuf {
     path.with_file_name(format!(".{name}.{}.new", process::id()))
 }
 
-/// Writes a file so that nobody sees a part of it.
-pub(crate) fn put(path: &Path, bytes: &[u8]) -> io::Result<()> {
+/// Writes a file atomically. A failure, such as a full disk, leaves no partial file behind.
+///
+/// # Errors
+/// If the file system fails. The message includes the path.
+pub fn put(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let temporary = temporary(path);
-    fs::write(&temporary, bytes).map_err(|error| at(&temporary, &error))?;
-    fs::rename(&temporary, path).map_err(|error| at(path, &error))
+    let written = fs::write(&temporary, bytes).and_then(|()| fs::rename(&temporary, path));
+    written.map_err(|error| {
+        let _ = fs::remove_file(&temporary);
+        at(path, &error)
+    })
 }
 
 /// The trace of a run, written while it goes on: under a temporary name, which becomes the right one when all is there.
@@ -405,6 +424,15 @@ pub fn open_trace(root: &Path, run: &str) -> io::Result<OpenTrace> {
         )),
         _ => at(&path, &error),
     })?;
+    // Windows enforces the writer's lock on readers too.
+    if cfg!(windows) {
+        if matches!(file.try_lock_shared(), Err(fs::TryLockError::WouldBlock)) {
+            let text =
+                "the run is in progress; on Windows, its trace can be read only after it ends";
+            return Err(absent(format!("{shown}: {text}")));
+        }
+        let _ = file.unlock();
+    }
     match Reader::new(BufReader::new(file)) {
         Ok(reader) => Ok(OpenTrace { reader, path }),
         Err(error) => Err(unreadable(&path, error)),

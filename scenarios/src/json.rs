@@ -49,7 +49,7 @@ pub fn run(sources: &Sources, scenario: &Scenario, run: &Run, again: &str) -> Va
         .iter()
         .map(|(name, mark)| ((*name).to_owned(), json!({ "count": mark.count, "first_event": mark.first.event, "first_ns": mark.first.at.as_nanos(), "first_node": mark.node.0 })))
         .collect();
-    json!({
+    let mut document = json!({
         "scenario": name,
         "variant": variant,
         "about": scenario.about,
@@ -67,7 +67,17 @@ pub fn run(sources: &Sources, scenario: &Scenario, run: &Run, again: &str) -> Va
         "metrics": metrics,
         "fingerprint": fingerprint_text(run.fingerprint),
         "again": again,
-    })
+    });
+    if let Some(panicked) = &run.panicked {
+        let why: Vec<Value> = panicked
+            .why
+            .iter()
+            .map(|each| reason(sources, each))
+            .collect();
+        document["panic"] =
+            json!({ "message": panicked.message, "location": panicked.location, "why": why });
+    }
+    document
 }
 
 fn figure(figure: Figure) -> Value {

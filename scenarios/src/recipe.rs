@@ -33,6 +33,10 @@ pub trait Recipe: Clone + Debug + Send + Sync + 'static {
     /// Those properties that it promises only while nothing is lost or late and nobody crashes. Where trouble is drawn they are not
     /// judged, unless somebody asks for it.
     const WHILE_CALM: &'static [&'static str] = &[];
+    /// The names of those [`MARKS`](Self::MARKS) that can explain a violation, such as an expired timeout or a truncated log.
+    const WARNINGS: &'static [&'static str] = &[];
+    /// Whether its fault model is crash-recovery. `check --chaos` then restarts nodes even if they persist nothing.
+    const CRASH_RECOVERY: bool = false;
     /// Those properties of its port that it does not promise. They can be asked all the same, but a new scenario does not begin with them.
     const NOT_PROMISED: &'static [&'static str] = &[];
     /// How a new scenario begins with it.

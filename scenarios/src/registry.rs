@@ -272,6 +272,15 @@ impl<R: Recipe> Configured for ConfiguredRecipe<R> {
         self.recipe.bears(nodes)
     }
 
+    fn warning(&self, name: &str) -> Option<&'static Mark> {
+        let mark = R::MARKS.iter().find(|mark| mark.name == name)?;
+        R::WARNINGS.contains(&name).then_some(mark)
+    }
+
+    fn tolerates_restarts(&self) -> bool {
+        R::CRASH_RECOVERY
+    }
+
     fn while_calm(&self) -> &'static [&'static str] {
         R::WHILE_CALM
     }

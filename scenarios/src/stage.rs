@@ -12,10 +12,10 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::port::{Port, Req};
 use sim_core::kernel::property::{
-    Among, End, Fact, Finding, Metric, Moment, Most, Property, Violation,
+    Among, End, Fact, Finding, Metric, Moment, Most, Property, ReportExemptions, Violation,
 };
 use sim_core::kernel::protocol::{Node, Protocol};
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::{SimTime, Span};
 use sim_core::kernel::wire;
 use sim_core::sim::{AnyEngine, Job, Part, Setup, Sim, Verdict};
 
@@ -125,6 +125,10 @@ pub enum SeenFact {
     Recovered(NodeId),
     /// A process began to deviate from its algorithm.
     Failed(NodeId),
+    /// A node omitted a message for the first time.
+    Omitted(NodeId),
+    /// A temporary fault fired, and lasts until this time.
+    Disrupted(SimTime),
     /// A partition healed, or a pause was over.
     Healed,
 }
@@ -239,7 +243,8 @@ impl Watched {
             let Some(judge) = known.iter().find(|judge| judge.about.name == name) else {
                 return Watching::State(name);
             };
-            let property = (judge.checker)(overlay);
+            let property: Box<dyn Property<P>> =
+                Box::new(ReportExemptions::new((judge.checker)(overlay)));
             Watching::Port(
                 match whom {
                     Whom::All => property,
@@ -308,6 +313,8 @@ impl<P: Port> Property<P> for Witness {
             Fact::Crashed(node) => SeenFact::Crashed(*node),
             Fact::Recovered(node) => SeenFact::Recovered(*node),
             Fact::Failed(node) => SeenFact::Failed(*node),
+            Fact::Omitted(node) => SeenFact::Omitted(*node),
+            Fact::Disrupted(until) => SeenFact::Disrupted(*until),
             Fact::Healed => SeenFact::Healed,
             // Who notes everything is asked of all.
             Fact::Excused(_) => return Ok(()),
@@ -338,6 +345,8 @@ fn show<P: Port>(
         SeenFact::Crashed(node) => property.see(moment, &Fact::Crashed(*node)),
         SeenFact::Recovered(node) => property.see(moment, &Fact::Recovered(*node)),
         SeenFact::Failed(node) => property.see(moment, &Fact::Failed(*node)),
+        SeenFact::Omitted(node) => property.see(moment, &Fact::Omitted(*node)),
+        SeenFact::Disrupted(until) => property.see(moment, &Fact::Disrupted(*until)),
         SeenFact::Healed => property.see(moment, &Fact::Healed),
     })
 }

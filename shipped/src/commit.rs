@@ -23,6 +23,7 @@ pub struct TwoPhaseCommit {
 }
 
 impl Recipe for TwoPhaseCommit {
+    const CRASH_RECOVERY: bool = true;
     const ABOUT: About = About {
         name: "TwoPhaseCommit",
         what: "commit if all can: a coordinator asks, and tells",

@@ -27,6 +27,7 @@ pub struct Paxos {
 }
 
 impl Recipe for Paxos {
+    const CRASH_RECOVERY: bool = true;
     const ABOUT: About = About {
         name: "Paxos",
         what: "one decision, by ballots that majorities vote for",

@@ -30,6 +30,7 @@ pub struct InSyncReplicas {
 }
 
 impl Recipe for InSyncReplicas {
+    const CRASH_RECOVERY: bool = true;
     const ABOUT: About = About {
         name: "InSyncReplicas",
         what: "a partitioned log with a leader, and followers in sync",
@@ -37,6 +38,13 @@ impl Recipe for InSyncReplicas {
         source: "Wang et al. 2015; Apache Kafka",
         layers: &["Client, Broker or Controller"],
     };
+    const WARNINGS: &'static [&'static str] = &[
+        "poll_overdue",
+        "begins_at_end",
+        "offset_missing",
+        "unclean_election",
+        "truncated",
+    ];
     const MARKS: &'static [Mark] = &[
         Mark {
             name: "elected",
@@ -44,11 +52,11 @@ impl Recipe for InSyncReplicas {
         },
         Mark {
             name: "unclean_election",
-            what: "a broker was elected that was not in sync: what it does not have is lost",
+            what: "an out-of-sync broker was elected, so records that it lacks are lost",
         },
         Mark {
             name: "truncated",
-            what: "a broker drops records that the new leader does not have",
+            what: "a broker truncated records that the new leader lacks",
         },
         Mark {
             name: "too_few_in_sync",

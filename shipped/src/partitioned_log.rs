@@ -231,6 +231,7 @@ pub struct PartitionedLog {
 }
 
 impl Recipe for PartitionedLog {
+    const CRASH_RECOVERY: bool = true;
     const ABOUT: About = About {
         name: "PartitionedLog",
         what: "a log in partitions, and groups that read each once",
@@ -238,6 +239,7 @@ impl Recipe for PartitionedLog {
         source: "Kreps, Narkhede, Rao 2011",
         layers: &["Producer, Broker or Member"],
     };
+    const WARNINGS: &'static [&'static str] = &["poll_overdue", "begins_at_end", "offset_missing"];
     const MARKS: &'static [Mark] = &[
         Mark {
             name: "rebalanced",
@@ -249,7 +251,7 @@ impl Recipe for PartitionedLog {
         },
         Mark {
             name: "poll_overdue",
-            what: "a consumer works longer than `poll_max` at what it has, and leaves its group",
+            what: "a consumer did not poll within `poll_max` and left its group",
         },
         Mark {
             name: "version_unknown",
@@ -261,7 +263,7 @@ impl Recipe for PartitionedLog {
         },
         Mark {
             name: "begins_at_end",
-            what: "a group has no offset in a partition, and leaves out what is there (`offset_reset: Latest`)",
+            what: "a group without a committed offset skipped the existing records (`offset_reset: Latest`)",
         },
         Mark {
             name: "offset_missing",

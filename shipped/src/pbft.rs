@@ -2,6 +2,7 @@
 
 use protocols::pbft::{Bug, Message, Pbft as Layer, Settings};
 use protocols::replicated_log::ReplicatedLog;
+use protocols::request_ids::{Identified, RequestIds};
 use protocols::signature::{Scheme, Signatures};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Authentic, Link};
@@ -58,7 +59,7 @@ impl Recipe for Pbft {
         },
     ];
     type Port = ReplicatedLog<Text>;
-    type Message = Message<Text>;
+    type Message = Message<Identified<Text>>;
     type Links = Authentic;
 
     fn read(args: &mut Fields<'_>) -> Self {
@@ -94,6 +95,7 @@ impl Recipe for Pbft {
         self,
         _: NodeId,
     ) -> impl Protocol<Offers = Self::Port, Needs = Link<Self::Message, Authentic>> {
-        Layer::new(self.settings, Signatures::dealt(self.scheme, SECRET))
+        let replica = Layer::new(self.settings, Signatures::dealt(self.scheme, SECRET));
+        RequestIds::default().over(replica)
     }
 }

@@ -126,6 +126,7 @@ fn producer_that<const N: usize>(
 }
 
 impl Recipe for Queue {
+    const CRASH_RECOVERY: bool = true;
     const ABOUT: About = About {
         name: "Queue",
         what: "a broker hands each message to one of its consumers",
@@ -135,6 +136,7 @@ impl Recipe for Queue {
     };
     const NOT_PROMISED: &'static [&'static str] =
         &["partition_order", "every_record_replayed", "exact_counts"];
+    const WARNINGS: &'static [&'static str] = &["visible_again", "heartbeat_missed", "taken_over"];
     const MARKS: &'static [Mark] = &[
         Mark {
             name: "redelivered",
@@ -142,7 +144,7 @@ impl Recipe for Queue {
         },
         Mark {
             name: "visible_again",
-            what: "the broker has heard nothing of a message in time, and takes its consumer for dead",
+            what: "the visibility timeout (`visibility`) expired before the consumer acknowledged a message",
         },
         Mark {
             name: "processing_failed",
@@ -162,11 +164,11 @@ impl Recipe for Queue {
         },
         Mark {
             name: "heartbeat_missed",
-            what: "a consumer with messages does not answer the broker, which gives them to others",
+            what: "a consumer missed its heartbeats, so the broker requeued its messages",
         },
         Mark {
             name: "taken_over",
-            what: "the first broker is gone, and the mirror has the queues from now on",
+            what: "the mirror took over from the primary broker",
         },
         Mark {
             name: "reply_unknown",

@@ -28,6 +28,7 @@ pub struct QuorumLog {
 }
 
 impl Recipe for QuorumLog {
+    const CRASH_RECOVERY: bool = true;
     const ABOUT: About = About {
         name: "QuorumLog",
         what: "a partitioned log on brokers that agree by Raft",
@@ -35,6 +36,7 @@ impl Recipe for QuorumLog {
         source: "Ongaro 2014; Redpanda",
         layers: &["Client or Broker", "Raft beside", "Itself"],
     };
+    const WARNINGS: &'static [&'static str] = &["poll_overdue", "begins_at_end", "offset_missing"];
     const MARKS: &'static [Mark] = &[
         OF_RAFT[0],
         OF_RAFT[1],

@@ -2,6 +2,7 @@
 
 use protocols::raft::{Bug, Message, Raft as Layer, Reads, Settings};
 use protocols::replicated_log::ReplicatedLog;
+use protocols::request_ids::{Identified, RequestIds};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link};
 use sim_core::kernel::protocol::Protocol;
@@ -23,6 +24,7 @@ pub struct Raft {
 }
 
 impl Recipe for Raft {
+    const CRASH_RECOVERY: bool = true;
     const ABOUT: About = About {
         name: "Raft",
         what: "a replicated log: a leader, and a majority that remembers",
@@ -30,10 +32,11 @@ impl Recipe for Raft {
         source: "Ongaro, Ousterhout 2014",
         layers: &["Raft"],
     };
+    const WARNINGS: &'static [&'static str] = &["change_postponed"];
     const MARKS: &'static [Mark] = &MARKS;
     const BEGINNING: Beginning = Beginning::PATIENT;
     type Port = ReplicatedLog<Text>;
-    type Message = Message<Text>;
+    type Message = Message<Identified<Text>>;
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
@@ -56,7 +59,7 @@ impl Recipe for Raft {
         self,
         _: NodeId,
     ) -> impl Protocol<Offers = Self::Port, Needs = Link<Self::Message, FairLoss>> {
-        Layer::new(self.settings)
+        RequestIds::default().over(Layer::new(self.settings))
     }
 }
 
@@ -84,7 +87,7 @@ pub const MARKS: [Mark; 7] = [
     },
     Mark {
         name: "change_postponed",
-        what: "a leader could not change the members yet",
+        what: "the leader postponed a membership change",
     },
     Mark {
         name: "raft_message_refused",

@@ -75,6 +75,7 @@ pub struct QuorumRegister {
 }
 
 impl Recipe for QuorumRegister {
+    const CRASH_RECOVERY: bool = true;
     const ABOUT: About = About {
         name: "QuorumRegister",
         what: "a replicated register, read and written on quorums",

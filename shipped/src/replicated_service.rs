@@ -32,6 +32,7 @@ pub struct ReplicatedService {
 }
 
 impl Recipe for ReplicatedService {
+    const CRASH_RECOVERY: bool = true;
     const ABOUT: About = About {
         name: "ReplicatedService",
         what: "remote calls to replicas that are one server, by Raft",

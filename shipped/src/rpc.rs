@@ -35,6 +35,7 @@ pub struct RetryRpc {
 }
 
 impl Recipe for RetryRpc {
+    const CRASH_RECOVERY: bool = true;
     const ABOUT: About = About {
         name: "RetryRpc",
         what: "remote calls: timeouts, retries, keys",

@@ -28,6 +28,7 @@ pub struct Saga {
 }
 
 impl Recipe for Saga {
+    const CRASH_RECOVERY: bool = true;
     const ABOUT: About = About {
         name: "Saga",
         what: "a step at each service, or all are compensated",

@@ -260,8 +260,13 @@ impl Protocol for Invents {
 /// The mutant of integrity. In the name of a traitor one may deliver what one likes, as long as it is the same.
 #[test]
 fn inventing_a_message_breaks_exactly_integrity() {
-    let behaviour = &silent(&[9]);
-    for (traitors, broken) in [(&[][..], &["integrity"][..]), (&[3], &[])] {
+    // There is no node 9, so a Byzantine node that ignores only that node behaves correctly.
+    for (traitors, ignored, broken) in [
+        (&[][..], 9, &["integrity"][..]),
+        (&[3], 9, &["integrity"]),
+        (&[3], 1, &[]),
+    ] {
+        let behaviour = &silent(&[ignored]);
         let cluster = Cluster {
             nodes: 4,
             traitors,

@@ -3,7 +3,7 @@
 use protocols::multicast::property::{Promises, checker};
 use protocols::multicast::{BestEffort, Cast, Deliver, Multicast, Reliable};
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Quiescence};
+use sim_core::kernel::property::{Disruptions, End, Fact, Finding, Moment, Property, Quiescence};
 use sim_core::kernel::time::{SimTime, Span};
 
 type Port<G> = Multicast<u8, G>;
@@ -90,7 +90,7 @@ impl<G: Promises> Harness<G> {
             complete,
             quiet_since,
             within,
-            last_repair: SimTime::ZERO,
+            disruptions: Disruptions::new(),
         };
         match self.property.finish(&end) {
             Finding::Held(_) => "held",
@@ -349,7 +349,7 @@ fn quiescence_counts_from_the_last_disturbance() {
             complete: true,
             quiet_since: quiet.map(ms),
             within,
-            last_repair: SimTime::ZERO,
+            disruptions: Disruptions::new(),
         };
         Property::<Port<Reliable>>::finish(&mut property, &end)
     };

@@ -7,7 +7,7 @@ use protocols::detector::{
 };
 use protocols::link::Assumed;
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Most, Property};
+use sim_core::kernel::property::{Disruptions, End, Fact, Finding, Moment, Most, Property};
 use sim_core::kernel::random::Delay;
 use sim_core::kernel::time::SimTime;
 use sim_core::sim::{Fault, Outcome, Setup, Sim, Trigger};
@@ -226,7 +226,7 @@ impl Harness {
             complete: true,
             quiet_since: None,
             within: MS(10),
-            last_repair: ms(last_repair),
+            disruptions: Disruptions::between(SimTime::ZERO, ms(last_repair)),
         });
         match finding {
             Finding::Held(_) => "held",

@@ -4,7 +4,7 @@ use protocols::lease::property::{ASKABLE, checker};
 use protocols::lease::{Demand, Lease, LeaseManager, Notice, Settings};
 use protocols::link::Assumed;
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property};
+use sim_core::kernel::property::{Disruptions, End, Fact, Finding, Moment, Property};
 use sim_core::kernel::time::SimTime;
 use sim_core::sim::{Fault, Outcome, Setup, Sim, Trigger};
 
@@ -147,7 +147,7 @@ impl Harness {
             complete: true,
             quiet_since: None,
             within: Span::from_millis(10),
-            last_repair: ms(last_repair),
+            disruptions: Disruptions::between(SimTime::ZERO, ms(last_repair)),
         });
         match finding {
             Finding::Held(_) => "held",
@@ -199,7 +199,7 @@ fn a_wish_is_a_debt_until_it_is_granted_or_given_up() {
     assert_eq!(granted(12).end(50, 0), "violated", "too late");
     assert_eq!(granted(12).end(50, 5), "held");
     let mut repaired = asked();
-    repaired.see(5, &Fact::Healed);
+    repaired.see(2, &Fact::Disrupted(SimTime::from_nanos(5_000_000)));
     repaired.say(16, 1, Notice::Acquired);
     assert_eq!(repaired.end(50, 5), "violated", "too late even so");
     let mut given_up = asked();

@@ -7,7 +7,7 @@ use protocols::link::{
 use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::port::{Ind, Req};
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property};
+use sim_core::kernel::property::{Disruptions, End, Fact, Finding, Moment, Property};
 use sim_core::kernel::rig::Rig;
 use sim_core::kernel::time::SimTime;
 
@@ -161,7 +161,7 @@ impl<Q: Promises> Story<Q> {
             complete: true,
             quiet_since: Some(at),
             within: Span::from_secs(1),
-            last_repair: SimTime::ZERO,
+            disruptions: Disruptions::new(),
         };
         for (name, judge) in &mut self.judges {
             if !self.violated.contains(name) && matches!(judge.finish(&end), Finding::Violated(_)) {

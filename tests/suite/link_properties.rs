@@ -8,7 +8,7 @@ use protocols::link::{Assumed, AuthenticFairLoss, Retransmit, StubbornLink, Stub
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::{About, End, Fact, Finding, Moment, Property};
+use sim_core::kernel::property::{About, Disruptions, End, Fact, Finding, Moment, Property};
 use sim_core::kernel::random::Delay;
 use sim_core::kernel::time::SimTime;
 use sim_core::sim::{Job, Repeat, Setup, Sim, Verdict};
@@ -334,7 +334,7 @@ impl<Q: Promises> Harness<Q> {
             complete: true,
             quiet_since: quiet.then_some(ms(at)),
             within: Span::from_millis(10),
-            last_repair: SimTime::ZERO,
+            disruptions: Disruptions::new(),
         };
         match self.property.finish(&end) {
             Finding::Held(_) => "held",

@@ -84,7 +84,8 @@ fn differences(apart: bool, parts: impl Fn(&Scenario) -> Vec<Part>) -> Vec<Strin
         let is_no_matter =
             |said: &String| said.starts_with("links") || said.ends_with(UNSEEN_STATES);
         // Messages of several nodes arrive at one in the same instant, and the whole hangs on their order.
-        let has_ties = apart && title.starts_with("members");
+        let has_ties =
+            apart && (title.starts_with("members") || title == "mistakes/changes-too-soon");
         // Each part looks at each moment: many small ones show as much as a few large ones.
         let is_long = apart && scenario.nodes > 12;
         if has_ties || is_long || !said.iter().all(is_no_matter) {

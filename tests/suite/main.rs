@@ -23,6 +23,7 @@ mod links;
 mod live;
 mod members;
 mod messaging;
+mod metamorphic;
 mod mutants;
 mod order;
 mod playback;

@@ -4,7 +4,7 @@ use protocols::link::Assumed;
 use protocols::register::property::{ASKABLE, checker};
 use protocols::register::{LastWriterWins, Operation, Register, Reply, Stamping};
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property};
+use sim_core::kernel::property::{Disruptions, End, Fact, Finding, Moment, Property};
 use sim_core::kernel::time::SimTime;
 use sim_core::sim::{Setup, Sim};
 
@@ -171,7 +171,7 @@ impl Harness {
             complete: true,
             quiet_since: quiet.then_some(at),
             within: Span::from_millis(10),
-            last_repair: SimTime::ZERO,
+            disruptions: Disruptions::new(),
         })
     }
 }

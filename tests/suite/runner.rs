@@ -17,11 +17,14 @@ enum Bug {
     Panics,
     /// It keeps state outside itself, so that a second run is another one.
     Remembers,
+    /// It delivers the value of a global counter, so every run violates `no_creation` differently.
+    Counts,
     /// It tells itself something for ever.
     NeverRests,
 }
 
 static OUTSIDE: AtomicU32 = AtomicU32::new(0);
+static COUNTER: AtomicU32 = AtomicU32::new(0);
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Buggy(Bug);
@@ -41,6 +44,14 @@ impl Protocol for Buggy {
                     Bug::Panics => assert!(fx.me() != NodeId(1), "node 1 hears nothing"),
                     Bug::Remembers if OUTSIDE.fetch_add(1, Ordering::Relaxed) % 4 == 3 => {
                         return;
+                    }
+                    Bug::Counts => {
+                        let count = COUNTER.fetch_add(1, Ordering::Relaxed).to_string();
+                        let payload = Text::from(count.as_str());
+                        fx.indicate(Deliver {
+                            origin: from,
+                            payload,
+                        });
                     }
                     Bug::NeverRests => fx.send(from, msg.clone()),
                     Bug::Remembers => (),
@@ -84,10 +95,10 @@ macro_rules! buggy {
     )+};
 }
 
-buggy!(Panics Remembers NeverRests);
+buggy!(Panics Remembers Counts NeverRests);
 
 fn buggy() -> Registry {
-    let buggy = Registry::new().with::<Panics>();
+    let buggy = Registry::new().with::<Panics>().with::<Counts>();
     buggy.with::<Remembers>().with::<NeverRests>()
 }
 
@@ -121,6 +132,21 @@ fn a_panic_is_reported_with_its_event() {
         (panicked.message.as_str(), panicked.at.at.as_nanos()),
         ("node 1 hears nothing", 2_000_000)
     );
+    let why: Vec<&str> = panicked.why.iter().map(|it| it.text.as_str()).collect();
+    for step in ["node 0 was asked", "node 0 sent", "node 1 received"] {
+        assert!(why.iter().any(|text| text.contains(step)), "{why:?}");
+    }
+}
+
+#[test]
+fn a_violation_that_does_not_repeat_is_not_explained() {
+    let run = run_it(
+        "Counts",
+        r#"expect: ["always no_creation"]"#,
+        Options::default(),
+    );
+    assert_eq!(run.verdict, Verdict::Nondeterministic);
+    assert!(run.findings[0].is_violation() && run.findings[0].why.is_empty());
 }
 
 /// State outside the protocol makes a second run another one; the first different event is shown.

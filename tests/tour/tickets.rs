@@ -94,8 +94,9 @@ impl Property<Tickets> for Served {
             Fact::Crashed(node) | Fact::Failed(node) | Fact::Excused(node) => {
                 self.customers.forgive(node)
             }
-            Fact::Recovered(_) | Fact::Healed => self.customers.repair(moment),
-            Fact::Away(_) => (),
+            Fact::Omitted(node) => self.customers.exempt(node),
+            Fact::Disrupted(until) => self.customers.suspend(moment, until),
+            Fact::Recovered(_) | Fact::Healed | Fact::Away(_) => (),
         }
         Ok(())
     }

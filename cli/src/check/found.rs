@@ -18,6 +18,8 @@ pub(super) struct Seen {
     /// The first run that was undecided, and why.
     pub(super) open: Option<(u64, String)>,
     pub(super) failures: BTreeMap<Failure, Found>,
+    /// The goals of the search that some run has reached.
+    pub(super) reached: BTreeSet<String>,
     pub(super) marks: BTreeSet<&'static str>,
     /// Faults of the scenario that never made a difference; none before the first run.
     pub(super) idle: Option<Vec<String>>,

@@ -13,8 +13,9 @@ use std::thread::available_parallelism;
 use std::time::Instant;
 
 use clap::Args;
-use scenarios::format::{ChaosSettings, Scenario, range};
+use scenarios::format::{ChaosSettings, Scenario, Trace, range};
 use scenarios::registry::Registry;
+use scenarios::run::{Options, Verdict, run};
 use scenarios::search::{Chaos, FaultFamily, Hunt, Runs, Shrunk, Surroundings};
 use scenarios::sweep::Shard;
 use sim_core::kernel::time::Span;
@@ -23,10 +24,11 @@ use crate::args::{Overriding, above_zero, time, whole_number};
 use crate::exit::Exit;
 use crate::files;
 use crate::interrupt;
-use crate::out::Out;
+use crate::out::{Out, Style};
 use crate::plan::{Planned, plan};
 use crate::progress::Progress;
 use crate::run::{RunArgs, run_all};
+use crate::screen::NONDETERMINISM_CAUSES;
 use crate::shrink::{RUNS, beside, keep, smaller};
 use crate::sweep::shard;
 
@@ -53,6 +55,9 @@ pub struct CheckArgs {
     /// Search for so long instead: `--for 60s`
     #[arg(long = "for", value_name = "TIME", value_parser = time, conflicts_with = "seeds")]
     pub long: Option<Span>,
+    /// Exit with code 3 if more than this percentage of the runs is inconclusive
+    #[arg(long, value_name = "PERCENT", default_value = "25", value_parser = clap::value_parser!(u64).range(0..=100))]
+    pub max_inconclusive: u64,
     /// End the search in each scenario at the first run that fails
     #[arg(long)]
     pub first: bool,
@@ -96,7 +101,15 @@ impl CheckArgs {
                 .map(|_| FaultFamily::ALL.map(|(_, family)| family).to_vec())?,
         };
         let faulty = self.faulty.or(written.and_then(|chaos| chaos.faulty));
-        Some(ChaosSettings { families, faulty })
+        let is_explicit = match &self.chaos {
+            Some(_) => families.len() < FaultFamily::ALL.len(),
+            None => written.is_some_and(|chaos| chaos.is_explicit),
+        };
+        Some(ChaosSettings {
+            families,
+            faulty,
+            is_explicit,
+        })
     }
 }
 
@@ -221,7 +234,7 @@ impl Checked<'_> {
             smallest: None,
         };
         let chaos = self.chaos.as_ref();
-        let chaos = chaos.map(|chaos| Chaos::of(scenario, &chaos.families, chaos.faulty));
+        let chaos = chaos.map(|chaos| Chaos::new(scenario, chaos));
         for (family, why) in chaos.iter().flat_map(Chaos::left_out) {
             let family = match family {
                 FaultFamily::Crashes => "crashes for good",
@@ -245,7 +258,10 @@ impl Checked<'_> {
         if let Some(number) = self.args.only {
             return (self.show(&hunt, number), line);
         }
-        self.tell_what_is_not_judged();
+        if !self.is_deterministic(&hunt) {
+            return (Exit::Nondeterminism, line);
+        }
+        self.tell_what_is_not_judged(&hunt);
         let mut folder = beside(&self.planned.file, &scenario.name);
         let mut known = self.known(&folder);
         if let Some(out) = &self.args.out {
@@ -274,10 +290,33 @@ impl Checked<'_> {
             ));
         }
         if seen.failures.is_empty() {
-            return (self.nothing_broke(&seen, &known), line);
+            return (self.nothing_broke(&hunt, &seen, &known), line);
         }
         let exit = self.failures(&hunt, seen, &folder, &mut line);
         (exit.worst(known.exit), line)
+    }
+
+    /// Repeats one run of the search, and reports it if the two executions differ.
+    fn is_deterministic(&self, hunt: &Hunt<'_>) -> bool {
+        let Some(mut scenario) = hunt.scenario(self.args.seeds.first) else {
+            return true;
+        };
+        scenario.trace = Trace::Off;
+        let options = Options {
+            twice: true,
+            without_reasons: true,
+            ..Options::default()
+        };
+        if run(&scenario, options).verdict != Verdict::Nondeterministic {
+            return true;
+        }
+        self.out.answer(format_args!(
+            "{}   {}: two runs with the same seed differ, so failures could not be reproduced\n  {NONDETERMINISM_CAUSES}\n{}",
+            self.out.style(Style::Bad, "NONDETERMINISM"),
+            scenario.name,
+            self.again(self.args.seeds.first)
+        ));
+        false
     }
 
     /// Shrinks each different failure, keeps it in `folder` and reports it, the smallest first.
@@ -400,6 +439,7 @@ impl Checked<'_> {
             let open = tried.undecided.map(|undecided| (tried.seed, undecided));
             seen.open = seen.open.take().or(open);
             seen.marks.extend(tried.marks);
+            seen.reached.extend(tried.reached);
             match &mut seen.idle {
                 Some(idle) => idle.retain(|fault| tried.idle.contains(fault)),
                 None => seen.idle = Some(tried.idle),

@@ -2,13 +2,13 @@
 
 use std::fmt::Write;
 
-use scenarios::format::{Expectation, Sentence};
-use scenarios::search::FaultFamily;
+use scenarios::search::{FaultFamily, Hunt};
 
 use super::found::{Group, Seen};
 use super::known::Known;
 use super::{Checked, Families};
 use crate::exit::Exit;
+use crate::interrupt;
 use crate::out::Style;
 use crate::plan::{self, Planned};
 
@@ -20,11 +20,11 @@ impl Checked<'_> {
             Some(_) => ", each with other trouble",
             None => "",
         };
-        let mut text = format!("{name}   {} runs{trouble}", seen.runs);
+        let (runs, inconclusive) = (seen.runs, seen.undecided);
+        let percent = (100 * inconclusive).div_ceil(runs.max(1));
+        let mut text =
+            format!("{name}   {runs} runs{trouble}, {inconclusive} inconclusive ({percent}%)");
         // Writing to a String cannot fail.
-        if seen.undecided > 0 {
-            let _ = write!(text, ", {} of them undecided", seen.undecided);
-        }
         if seen.senseless > 0 {
             let _ = write!(
                 text,
@@ -35,7 +35,7 @@ impl Checked<'_> {
         text.push('\n');
         if let Some((run, why)) = &seen.open {
             let again = self.again(*run);
-            let _ = writeln!(text, "  undecided in run {run}: {why}");
+            let _ = writeln!(text, "  inconclusive in run {run}: {why}");
             let _ = write!(text, "  {again}");
         }
         let unreached = self.unreached(seen);
@@ -49,21 +49,13 @@ impl Checked<'_> {
     }
 
     /// Figures were said of the scenario as it is written: with other trouble they are others. Some promises are kept without it only.
-    pub(super) fn tell_what_is_not_judged(&self) {
+    pub(super) fn tell_what_is_not_judged(&self, hunt: &Hunt<'_>) {
         let scenario = &self.planned.scenario;
-        let (asked, calm) = (&self.args.overriding.expect, scenario.protocol.while_calm());
-        let is_left_out = |one: &&Expectation| {
-            let is_of_calm_runs = match &one.sentence {
-                Sentence::Metric { .. } | Sentence::Recovery { .. } => true,
-                Sentence::Always { property } | Sentence::Eventually { property, .. } => {
-                    calm.contains(&property.as_str())
-                }
-                _ => false,
-            };
-            is_of_calm_runs && one.is_asked() && !asked.contains(&one.text)
-        };
-        let mut left_out = scenario.expect.iter().filter(is_left_out);
-        if let Some(first) = left_out.next().filter(|_| self.chaos.is_some()) {
+        let mut left_out = scenario
+            .expect
+            .iter()
+            .filter(|it| it.is_asked() && !hunt.checks(it));
+        if let Some(first) = left_out.next() {
             let (name, text) = (&scenario.name, &first.text);
             let others = match left_out.count() {
                 0 => String::new(),
@@ -75,12 +67,38 @@ impl Checked<'_> {
         }
     }
 
-    /// The last line of a search that has found nothing.
-    pub(super) fn nothing_broke(&self, seen: &Seen, known: &Known) -> Exit {
+    /// Returns the reason why a search without failures is not a pass, if there is one.
+    fn why_inconclusive(&self, hunt: &Hunt<'_>, seen: &Seen) -> Option<String> {
+        let limit = self.args.max_inconclusive;
+        let mut goals = hunt.goals().into_iter();
+        Some(if interrupt::asked() {
+            "the search was interrupted".to_owned()
+        } else if seen.runs == 0 {
+            "no run was executed".to_owned()
+        } else if !hunt.scenario.expect.iter().any(|it| hunt.checks(it)) {
+            "no assertion was checked; add one with `--expect`".to_owned()
+        } else if seen.undecided == seen.runs {
+            "every run was inconclusive".to_owned()
+        } else if 100 * seen.undecided > limit * seen.runs {
+            format!(
+                "more than {limit}% of the runs were inconclusive (`--max-inconclusive` sets the limit)"
+            )
+        } else {
+            let goal = goals.find(|goal| !seen.reached.contains(*goal))?;
+            match goal.contains("sometimes") {
+                true => format!("no run satisfied `{goal}`"),
+                false => format!("no run had the expected violation of `{goal}`"),
+            }
+        })
+    }
+
+    /// Prints the verdict of a search that found no failure.
+    pub(super) fn nothing_broke(&self, hunt: &Hunt<'_>, seen: &Seen, known: &Known) -> Exit {
         let out = self.out;
-        let exit = match seen.undecided == seen.runs && seen.runs > 0 {
-            true => Exit::Inconclusive.worst(known.exit),
-            false => known.exit,
+        let inconclusive = self.why_inconclusive(hunt, seen);
+        let exit = match inconclusive {
+            Some(_) => Exit::Inconclusive.worst(known.exit),
+            None => known.exit,
         };
         if known.remain > 0 {
             let fail = out.style(Style::Bad, "FAIL");
@@ -91,10 +109,13 @@ impl Checked<'_> {
                 ),
             };
             out.answer(format_args!("{fail}   nothing new broke, but {remain}\n"));
-        } else if exit == Exit::Inconclusive {
+        } else if let Some(why) = inconclusive {
+            let unsure = out.style(Style::Unsure, "INCONCLUSIVE");
+            out.answer(format_args!("{unsure}   no failure found, but {why}\n"));
+        } else if exit != Exit::Held {
             let unsure = out.style(Style::Unsure, "INCONCLUSIVE");
             out.answer(format_args!(
-                "{unsure}   nothing broke, but no run decided everything\n"
+                "{unsure}   no failure found, but the known failures could not be read\n"
             ));
         } else {
             let pass = out.style(Style::Good, "PASS");

@@ -95,13 +95,12 @@ pub fn collect(out: Out, registry: &Registry, args: &CollectArgs) -> Exit {
         }
     };
     let simulated = simulate(&scenario);
-    let panicked = (outcome.ended == Ended::Panicked).then(|| Panicked {
-        at: Moment {
-            at: outcome.at,
-            event: outcome.events,
-        },
-        message: "as a recording says".to_owned(),
-    });
+    let at = Moment {
+        at: outcome.at,
+        event: outcome.events,
+    };
+    let panicked = (outcome.ended == Ended::Panicked)
+        .then(|| Panicked::new(at, "as a recording says".to_owned()));
     let run = conclude(&scenario, outcome, panicked, simulated.metrics.steps);
     let path = |path: &PathBuf| quoted(&path.to_string_lossy());
     let mut words: Vec<String> = args.recordings.iter().map(path).collect();

@@ -18,7 +18,6 @@ use udp::counts::Counts;
 
 use crate::build::build;
 use crate::out::Out;
-use crate::panics;
 use crate::plan;
 use crate::screen::{self, RunName, RunReport};
 
@@ -108,7 +107,6 @@ impl FinishedRun<'_> {
             screen::folder_flag(self.root)
         };
         let called = RunName { name, flag };
-        let place = panics::place();
         let shown = RunReport {
             sources: self.sources,
             scenario: self.scenario,
@@ -120,7 +118,7 @@ impl FinishedRun<'_> {
             wall: None,
             time: "real time",
         };
-        let screen = shown.screen(out, many, place.as_deref());
+        let screen = shown.screen(out, many);
         if many.is_some() && self.run.verdict == Verdict::Pass {
             return screen;
         }

@@ -25,6 +25,22 @@ pub struct Shipped {
     pub takes_ns: u64,
     /// Its expectations about the states of processes, as `expect[1]`.
     of_states: Vec<String>,
+    /// Its safety assertions that assume bounded message delays, which a busy host does not provide.
+    synchronous: Vec<String>,
+}
+
+impl Shipped {
+    /// Returns the arguments of `udp run` for this file.
+    fn arguments(&self, processes: bool) -> Vec<&str> {
+        let mut words = vec![self.file.as_str()];
+        words.extend(processes.then_some("--processes"));
+        // Invariants need the states of all nodes in one process.
+        let invariants = self.of_states.iter().filter(|_| processes);
+        for assertion in invariants.chain(&self.synchronous) {
+            words.extend(["--without", assertion]);
+        }
+        words
+    }
 }
 
 /// The files of the library that are no trouble for a small host, the quickest first.
@@ -49,16 +65,20 @@ fn look(path: &Path) -> Option<Shipped> {
     if scenario.nodes > NODES_MAX || is_exact || scenario.chaos().is_some() {
         return None;
     }
-    let invariants = scenario.protocol.invariants();
-    let of_states = (0..)
-        .zip(&scenario.expect)
-        .filter_map(|(place, one)| match &one.sentence {
-            Sentence::Always { property } if invariants.contains(&property.as_str()) => {
-                Some(format!("expect[{place}]"))
+    let safety_assertions = |names: &[&str]| -> Vec<String> {
+        let all = scenario.expect.iter().enumerate();
+        all.filter_map(|(index, one)| match &one.sentence {
+            Sentence::Always { property } if names.contains(&property.as_str()) => {
+                Some(format!("expect[{index}]"))
             }
             _ => None,
-        });
-    let of_states = of_states.collect();
+        })
+        .collect()
+    };
+    let of_states = safety_assertions(&scenario.protocol.invariants());
+    // `request_order` compares request times, so it needs delays below the gaps between requests.
+    let synchronous =
+        safety_assertions(&[scenario.protocol.while_calm(), &["request_order"]].concat());
     let run = scenarios::run::run(&scenario, Options::default());
     let takes_ns = run.metrics.virtual_time_ns;
     let below = path.strip_prefix(library()).expect("it is in the library");
@@ -68,6 +88,7 @@ fn look(path: &Path) -> Option<Shipped> {
         nodes: scenario.nodes,
         takes_ns,
         of_states,
+        synchronous,
     })
 }
 
@@ -104,12 +125,17 @@ pub fn of_each(files: &[Shipped], most: usize) -> BTreeMap<&'static str, Vec<&Sh
     entries.map(|name| (name, of(name))).collect()
 }
 
-/// Runs a file until it passes: a host that is busy elsewhere may break a bound on time, or leave nothing to judge, but not thrice.
+/// Runs a file up to three times, because a busy host may miss a deadline. A safety violation is never retried.
 fn passes(words: &[&str], stage: fn() -> Stage) -> Result<(), Came> {
     let run = |words: &[&str]| stage().run(&[&["udp", "run"], words].concat());
     let mut came = run(words);
     for _ in 0..2 {
-        if !matches!(came.code, Some(1 | 3)) {
+        let is_unsafe = came.out.lines().any(|line| {
+            // `exactly_once_effect` has a deadline, but it also reports duplicates, at the event that causes them.
+            let is_safety = line.contains("always ") || line.contains("violated at ");
+            line.starts_with("  ✘ ") && is_safety && !line.contains("(as expected)")
+        });
+        if is_unsafe || !matches!(came.code, Some(1 | 3)) {
             break;
         }
         came = run(words);
@@ -148,7 +174,7 @@ fn every_protocol_keeps_its_promises_over_udp() {
     // One file of each protocol runs on the native event loop, and one on the portable one.
     let runs = |pick: fn(&[&Shipped]) -> usize| -> Vec<Vec<&str>> {
         let files = chosen.values().map(|files| files[pick(files)]);
-        files.map(|shipped| vec![shipped.file.as_str()]).collect()
+        files.map(|shipped| shipped.arguments(false)).collect()
     };
     all_pass(&runs(|_| 0), Stage::new);
     all_pass(&runs(|files| files.len() - 1), Stage::portable);
@@ -162,14 +188,7 @@ fn every_protocol_keeps_its_promises_with_a_process_for_each_node() {
     let runs: Vec<Vec<&str>> = chosen
         .values()
         .flatten()
-        .map(|shipped| {
-            let mut words = vec!["--processes", shipped.file.as_str()];
-            // Nobody sees the states of all processes together.
-            for expectation in &shipped.of_states {
-                words.extend(["--without", expectation]);
-            }
-            words
-        })
+        .map(|shipped| shipped.arguments(true))
         .collect();
     assert_eq!(runs.len(), shipped().entries().len(), "{runs:?}");
     all_pass(&runs, Stage::new);

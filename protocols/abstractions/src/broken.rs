@@ -4,7 +4,7 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use sim_core::kernel::port::Port;
-use sim_core::kernel::property::{About, End, Fact, Finding, Moment, Property};
+use sim_core::kernel::property::{About, Disruptions, End, Fact, Finding, Moment, Property};
 use sim_core::kernel::time::{SimTime, Span};
 
 /// The names of those properties that are violated if this happens, a millisecond after the other, and then nothing for long.
@@ -35,6 +35,6 @@ pub(crate) fn end() -> End {
         complete: true,
         quiet_since: Some(at),
         within: Span::from_millis(100),
-        last_repair: SimTime::ZERO,
+        disruptions: Disruptions::new(),
     }
 }

@@ -10,7 +10,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property};
+use sim_core::kernel::property::{Disruptions, End, Fact, Finding, Moment, Property};
 use sim_core::kernel::time::{LocalTime, SimTime, Span};
 
 const STEPS: u64 = 2_000_000;
@@ -439,7 +439,7 @@ fn checked<S: Service>(history: &[Operation<S>]) -> Result<(), usize> {
         complete: true,
         quiet_since: None,
         within: Span::ZERO,
-        last_repair: SimTime::ZERO,
+        disruptions: Disruptions::new(),
     };
     match checker.finish(&end) {
         Finding::Violated(violation) => Err(violation.nodes[0].index()),

@@ -303,7 +303,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             Self::tell_counts(self.store.tally(), fx);
             let groups = self.settings.groups.numbers();
             for group in groups.filter(|group| replay.is_for(*group)) {
-                self.group(group).change();
+                self.group(group).rewind();
                 self.rebalance(group, fx);
             }
         }

@@ -19,6 +19,8 @@ pub struct Generation {
     pub incarnation: u32,
     /// The number of the change in this life, from 1; 0 if there was none.
     pub number: u32,
+    /// How often the group's offsets were rewound in this incarnation of the broker.
+    pub rewinds: u32,
 }
 
 impl fmt::Display for Generation {
@@ -97,6 +99,7 @@ impl Group {
             generation: Generation {
                 incarnation,
                 number: 0,
+                rewinds: 0,
             },
             members: BTreeMap::new(),
             readers: BTreeMap::new(),
@@ -135,6 +138,12 @@ impl Group {
     /// A new generation begins.
     pub(super) fn change(&mut self) {
         self.generation.number += 1;
+    }
+
+    /// Starts a generation in which members must discard their positions, because the offsets were rewound.
+    pub(super) fn rewind(&mut self) {
+        self.generation.rewinds += 1;
+        self.change();
     }
 
     /// Spreads so many partitions over the members.

@@ -343,9 +343,10 @@ impl<Q: AtLeast<FairLoss>> Member<Q> {
             return;
         }
         self.has_left = false;
-        // The offsets of another life of the broker may be others.
-        let is_same_life = generation.incarnation == self.generation.incarnation;
-        if self.settings.rebalance == Rebalance::Cooperative && is_same_life {
+        // After a broker restart or a replay, committing the current batch could skip records.
+        let keeps_offsets = generation.incarnation == self.generation.incarnation
+            && generation.rewinds == self.generation.rewinds;
+        if self.settings.rebalance == Rebalance::Cooperative && keeps_offsets {
             return self.on_change(generation, positions, fx);
         }
         self.generation = generation;

@@ -172,23 +172,24 @@ impl Store {
     }
 
     /// The records whose results were written last, for each group and of each partition.
-    pub fn last_results(&self) -> impl Iterator<Item = (u8, Position, &Record)> {
-        self.offsets.last().flat_map(|(group, from, upto)| {
-            let saved = self.saved.get(&(group, from.partition));
-            let there = saved.is_none().then(|| self.read(from, upto));
-            let saved = saved.into_iter().flatten();
-            let saved = saved.map(move |(offset, record)| {
-                (
-                    Position {
-                        offset: *offset,
-                        ..from
-                    },
-                    record,
-                )
+    pub fn last_results<'s>(&'s self) -> impl Iterator<Item = (u8, Position, &'s Record)> {
+        let saved = self
+            .saved
+            .iter()
+            .flat_map(|(&(group, partition), records)| {
+                let result = move |(offset, record): &'s (u64, Record)| {
+                    let offset = *offset;
+                    (group, Position { partition, offset }, record)
+                };
+                records.iter().map(result)
             });
-            let records = saved.chain(there.into_iter().flatten());
-            records.map(move |(at, record)| (group, at, record))
-        })
+        let retained = self.offsets.last();
+        let retained =
+            retained.filter(|(group, from, _)| !self.saved.contains_key(&(*group, from.partition)));
+        saved.chain(retained.flat_map(|(group, from, upto)| {
+            self.read(from, upto)
+                .map(move |(at, record)| (group, at, record))
+        }))
     }
 
     /// Saves the records of the last commits, before some that lie before this position go.
@@ -263,7 +264,11 @@ impl Disk for Store {
                 };
                 let there = self.partitions.iter().map(there).collect();
                 self.offsets.rewind(replay, &there);
-                self.saved.retain(|(group, _), _| !replay.is_for(*group));
+                // Deleted records are not replayed, so their results must still be announced after a failover.
+                for ((group, partition), records) in &mut self.saved {
+                    let start = self.partitions.get(partition).map_or(0, Partition::start);
+                    records.retain(|(offset, _)| !replay.is_for(*group) || *offset < start);
+                }
             }
             Change::Together(changes) => {
                 for change in changes {

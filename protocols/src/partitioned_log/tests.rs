@@ -27,6 +27,7 @@ const fn id(number: u32) -> MessageId {
 
 const fn generation(number: u32) -> Generation {
     Generation {
+        rewinds: 0,
         incarnation: 0,
         number,
     }
@@ -344,9 +345,17 @@ fn a_replay_begins_a_generation_at_its_offset() {
     hears(&mut rig, NodeId(1), commit(1, at(0, 0), 3));
     let (id, replay) = (id(3), Replay::to_all(2));
     let replay = Either::Left(Handover::Replay { id, replay });
-    let again = [(1, assign(2, &[at(0, 2), at(1, 0)]))];
+    let again = [(1, rewound(assign(2, &[at(0, 2), at(1, 0)])))];
     assert_eq!(hears(&mut rig, PRODUCER, replay.clone()), again);
     assert_eq!(hears(&mut rig, PRODUCER, replay), [], "once");
+}
+
+/// Returns the assignment as it is after one replay.
+fn rewound(mut assignment: Reading) -> Reading {
+    if let Reading::Assign { generation, .. } = &mut assignment {
+        generation.rewinds = 1;
+    }
+    assignment
 }
 
 /// The other one goes on where it is.
@@ -365,7 +374,7 @@ fn one_group_alone_can_read_again() {
     }
     let (id, replay) = (id(1), Replay { from: 0, group: 2 });
     let replay = Either::Left(Handover::Replay { id, replay });
-    let again = [(2, assign(2, &[at(0, 0), at(1, 0)]))];
+    let again = [(2, rewound(assign(2, &[at(0, 0), at(1, 0)])))];
     assert_eq!(hears(&mut rig, PRODUCER, replay), again);
 }
 

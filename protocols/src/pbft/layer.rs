@@ -143,6 +143,11 @@ impl<C: Payload> Protocol for Pbft<C> {
             _ if self.stage == Stage::Gone => (),
             Event::Request(Demand::Append(command)) => {
                 self.want(command.clone(), fx);
+                // The other replicas may have moved on without this one, so its timeouts would not make
+                // them order the command. A client that suspects the primary broadcasts (§4.1).
+                if self.has_told {
+                    fx.send(Group::Others, Message::Request(command.clone()));
+                }
                 self.pass_on(command, fx);
             }
             Event::Request(_) => fx.mark("demand_not_supported"),

@@ -33,11 +33,11 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         }
         let me = fx.me();
         self.know(None, fx);
-        if !self.settings.pre_vote && self.stable.log.members().contains(&me) {
+        if !self.settings.pre_vote && self.may_campaign(me) {
             return self.stand(fx);
         }
         self.await_leader(fx);
-        if !self.stable.log.members().contains(&me) {
+        if !self.may_campaign(me) {
             return;
         }
         if self.settings.has(Bug::ForgetsVote) {
@@ -53,6 +53,17 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         };
         self.send_to_peers(&msg, fx);
         self.tally(fx);
+    }
+
+    /// Returns whether this server may start an election.
+    ///
+    /// A server whose removal is not known to be committed may be the only one with that entry, so it
+    /// must still campaign. Its own vote does not count (thesis §4.2.2).
+    fn may_campaign(&self, me: NodeId) -> bool {
+        let log = &self.stable.log;
+        let change = log.last_change();
+        log.members().contains(&me)
+            || change > self.commit && log.members_at(change - 1).contains(&me)
     }
 
     /// Becomes a candidate.
@@ -115,7 +126,9 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         };
         let there = leadership.peers.values_mut();
         let there = there.filter_map(|peer| core::mem::take(&mut peer.is_there).then_some(()));
-        if 2 * (there.count() + 1) > self.stable.log.members().len() {
+        let members = self.stable.log.members();
+        // A leader that is removing itself is not part of the quorum.
+        if 2 * (there.count() + usize::from(members.contains(&fx.me()))) > members.len() {
             return fx.arm(Timer::Election, self.settings.election_min);
         }
         fx.mark("quorum_lost");

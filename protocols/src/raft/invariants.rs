@@ -177,7 +177,10 @@ fn match_never_falls<C, Q>(before: &Raft<C, Q>, after: &Raft<C, Q>) -> Judged {
         return Ok(());
     }
     for (node, peer) in &old.peers {
-        if let Some(now) = new.peers.get(node) {
+        // A server that was removed and added again in this step starts with no known match.
+        let (log, first) = (&after.stable.log, before.stable.log.last().index + 1);
+        let stayed = (first..=log.last().index).all(|index| log.members_at(index).contains(node));
+        if let Some(now) = new.peers.get(node).filter(|_| stayed) {
             never_falls(
                 format_args!("the match index of {node}"),
                 peer.matched,

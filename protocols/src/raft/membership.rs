@@ -18,7 +18,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             return;
         };
         let mut members = self.stable.log.members().to_vec();
-        if members.contains(&node) == joins {
+        let is_redundant = members.contains(&node) == joins;
+        if is_redundant && self.stable.log.last_change() > self.commit {
             return;
         }
         let is_ready =
@@ -27,6 +28,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             return fx.mark("change_postponed");
         }
         match joins {
+            // The unchanged configuration is appended, because only a committed entry stops the requester's retries.
+            _ if is_redundant => (),
             true => members.push(node),
             false => members.retain(|member| *member != node),
         }
@@ -56,7 +59,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             Order::Add(node) => !members.contains(node),
             Order::Remove(node) => members.contains(node),
         });
-        if self.leads() && !members.contains(&fx.me()) {
+        let is_latest = self.stable.log.last_change() <= self.commit;
+        if self.leads() && is_latest && !members.contains(&fx.me()) {
             self.follow(self.stable.term, None, fx);
         }
     }

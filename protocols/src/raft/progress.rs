@@ -61,11 +61,13 @@ impl Progress {
             true => at + 1 != self.next,
             false => at <= self.matched,
         };
-        if !is_late {
-            self.next = at.min(hint + 1).max(self.matched + 1);
-            self.probes = true;
+        let next = at.min(hint + 1).max(self.matched + 1);
+        // A follower that has lost its disk rejects the same probe forever. Heartbeats repeat it.
+        if is_late || self.probes && next == self.next {
+            return false;
         }
-        !is_late
+        (self.next, self.probes) = (next, true);
+        true
     }
 
     /// It has so many bytes of the snapshot. True if the next piece may follow at once: if it has fewer than before, that may be a

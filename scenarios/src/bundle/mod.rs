@@ -23,7 +23,7 @@ const ALSO: [&str; 2] = ["trace.bin", "metrics.csv"];
 /// Maximum number of components in an entry's path. Two bytes of a path can create a directory, which occupies a disk block.
 const PATH_DEPTH_MAX: usize = 8;
 /// The name of the file that says who wrote a bundle.
-pub const VERSIONS: &str = "stormglass.json";
+pub const VERSIONS: &str = crate::reader::file::BUNDLE_MANIFEST;
 
 /// Who wrote a bundle.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -130,6 +130,11 @@ pub fn is_bundle(path: &Path) -> bool {
 /// # Errors
 /// If it cannot be read, or is no bundle; the path is in the text.
 pub fn unpack(root: &Path, path: &Path) -> io::Result<PathBuf> {
+    // The slack is for the archive's headers.
+    if fs::metadata(path).is_ok_and(|file| file.len() > 2 * zip::CONTENT_MAX as u64) {
+        let why = "too large for a bundle, which holds at most 1 GiB";
+        return Err(at(path, &io::Error::other(why)));
+    }
     let bytes = read(path)?;
     let stem = path.file_stem().unwrap_or_default().to_string_lossy();
     let name = format!("{stem}-{:08x}", crc32fast::hash(&bytes));

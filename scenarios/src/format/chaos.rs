@@ -11,6 +11,8 @@ use crate::reader::problem::{Code, Problem};
 /// Which trouble a search draws.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChaosSettings {
+    /// Whether the families were named one by one. Restarts are then injected whatever the protocol's fault model is.
+    pub is_explicit: bool,
     /// The families, as far as they make sense for the protocol and its links.
     pub families: Vec<FaultFamily>,
     /// So many nodes may fail in any way; if none, as many as the protocol claims to bear.
@@ -133,7 +135,11 @@ pub(super) fn chaos(f: &mut Fields<'_>) -> FaultKind {
         );
         f.report(problem.label("no family of trouble is left"));
     }
-    FaultKind::Chaos(ChaosSettings { families, faulty })
+    FaultKind::Chaos(ChaosSettings {
+        is_explicit: !only.is_empty(),
+        families,
+        faulty,
+    })
 }
 
 /// Reports a fault behind `Chaos`: what is drawn takes the place of that, and all other faults are to keep their numbers.

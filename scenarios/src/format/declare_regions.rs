@@ -1,6 +1,9 @@
 //! The declaration of `network.regions`: a table of times between places, as cloud providers and measurements publish them.
 
+use std::collections::BTreeMap;
+
 use super::network::Regions;
+use crate::overlay::file::row;
 use crate::overlay::nanoseconds;
 use crate::reader::fields::Fields;
 use crate::reader::file::file;
@@ -12,7 +15,7 @@ use sim_core::kernel::time::Span;
 
 /// Which regions there are, and who lives where. None if a mistake is reported.
 pub(super) fn regions(f: &mut Fields<'_>) -> Option<Regions> {
-    let doc = "a table with commas: names of regions at the top and on the left, times in between; relative to the scenario file";
+    let doc = "CSV file with the latency between regions, relative to the scenario file; without a header, the regions are named after the rows, or 0, 1, ..";
     let table = f.field("matrix", file(), doc);
     let doc = "its times are those of a message and its answer";
     let round_trip = f.field("round_trip", flag().or(false), doc);
@@ -51,67 +54,122 @@ pub(super) fn regions(f: &mut Fields<'_>) -> Option<Regions> {
     if of.is_empty() {
         of = (0..).take(names.len()).collect();
     }
+    // Published tables have gaps, which matter only between regions that hold nodes.
+    let mut used: Vec<usize> = of.iter().map(|region| *region as usize).collect();
+    used.sort();
+    used.dedup();
+    let mut pairs = used
+        .iter()
+        .flat_map(|from| used.iter().map(move |to| (*from, *to)));
+    if let Some((from, to)) =
+        pairs.find(|(from, to)| from != to && delays[from * names.len() + to].is_none())
+    {
+        let (from, to) = (shown(&names[from]), shown(&names[to]));
+        let title = format!(
+            "`{}`: the time from `{from}` to `{to}` is missing",
+            shown(path)
+        );
+        let problem = Problem::error(Code::S107, f.place_of("matrix"), title);
+        f.report(
+            problem.label("fill in this cell, or use `of` to place the nodes in other regions"),
+        );
+        return None;
+    }
+    let delays = delays.into_iter().map(Option::unwrap_or_default).collect();
     Some(Regions { names, delays, of })
 }
 
-/// The names of the regions, and the times between them, row by row.
-type Matrix = (Vec<String>, Vec<Span>);
+/// The region names, and the latencies in row-major order with `None` for a gap.
+type Matrix = (Vec<String>, Vec<Option<Span>>);
 
-/// Reads a table; else the line that is wrong, and why.
+/// Parses a latency table. An error is a line number and a message.
 fn matrix(text: &str, unit: Span, round_trip: bool) -> Result<Matrix, (usize, String)> {
     let text = text.trim_start_matches('\u{feff}');
-    let separator = [';', '\t'].into_iter().find(|one| text.contains(*one));
-    let separator = separator.unwrap_or(',');
-    let cells = |line: &str| -> Vec<String> {
-        let unquoted = |cell: &str| cell.trim().trim_matches('"').to_owned();
-        line.split(separator).map(unquoted).collect()
-    };
     let lines = (1..)
         .zip(text.lines())
         .filter(|(_, line)| !line.trim().is_empty());
-    let mut rows = lines.map(|(number, line)| (number, cells(line)));
-    let Some((head_line, head)) = rows.next() else {
+    let first = lines.clone().next();
+    let delimiter = first.and_then(|(_, line)| row::delimiter(line, *b";\t,"));
+    let split = |(number, line)| match row::cells(line, delimiter.or(Some(b','))) {
+        Ok(cells) => Ok((number, cells)),
+        Err(problem) => Err((number, problem.to_owned())),
+    };
+    let mut rows: Vec<_> = lines.map(split).collect::<Result<_, _>>()?;
+    let Some((first_line, first)) = rows.first().cloned() else {
         return Err((1, "there is nothing in it".to_owned()));
     };
-    let names = head[1..].to_vec();
-    if names.is_empty() {
+    let is_time = |cell: &str| cell.is_empty() || delay(cell, unit, round_trip).is_some();
+    let labels: Vec<String> = rows
+        .iter()
+        .skip(1)
+        .map(|(_, row)| row[0].to_string())
+        .collect();
+    // A header can consist of numbers too. It then repeats the first column, as a symmetric table does.
+    let repeats_labels = !labels.is_empty() && first[1..].iter().eq(&labels);
+    let starts_with_time = delay(&first[0], unit, round_trip).is_some();
+    let has_header =
+        !first[1..].iter().all(|cell| is_time(cell)) || repeats_labels && !starts_with_time;
+    let has_empty_diagonal = (0..)
+        .zip(&rows)
+        .all(|(index, (_, row))| row.get(index).is_some_and(|cell| cell.is_empty()));
+    if repeats_labels && has_empty_diagonal && first.iter().all(|cell| is_time(cell)) {
+        let problem = "this row could be a header or latencies; write 0 on the diagonal";
+        return Err((first_line, problem.to_owned()));
+    }
+    let has_labels = has_header || first.len() == rows.len() + 1;
+    let names: Vec<String> = if has_header {
+        rows.remove(0);
+        first[1..].iter().map(ToString::to_string).collect()
+    } else if has_labels {
+        rows.iter().map(|(_, row)| row[0].to_string()).collect()
+    } else if first.len() == rows.len() && first.iter().all(|cell| is_time(cell)) {
+        (0..rows.len()).map(|index| index.to_string()).collect()
+    } else {
         let problem =
-            "the header names no regions; separate its cells with commas, as in `,us-east,eu-west`";
-        return Err((head_line, problem.to_owned()));
+            "expected a square table of times, or a header with commas, as in `,us-east,eu-west`";
+        return Err((first_line, problem.to_owned()));
+    };
+    let indexes: BTreeMap<&str, usize> = names.iter().map(String::as_str).zip(0..).collect();
+    if indexes.len() < names.len() {
+        return Err((first_line, "two regions have the same name".to_owned()));
     }
     // Rows are allocated as they are read, because the header alone can imply a huge matrix.
-    let mut delays: Vec<Vec<Span>> = vec![Vec::new(); names.len()];
-    for (line, row) in rows {
-        let Some(from) = names.iter().position(|name| *name == row[0]) else {
-            let problem = format!(
-                "the region `{}` is not among those at the top",
-                shown(&row[0])
-            );
-            return Err((line, problem));
+    let mut delays: Vec<Vec<Option<Span>>> = vec![Vec::new(); names.len()];
+    for (position, (line, row)) in rows.iter().enumerate() {
+        let (from, cells) = match indexes.get(&*row[0]) {
+            _ if !has_labels => (position, &row[..]),
+            Some(from) => (*from, &row[1..]),
+            None => {
+                return Err((
+                    *line,
+                    format!(
+                        "the region `{}` is not among those at the top",
+                        shown(&row[0])
+                    ),
+                ));
+            }
         };
-        if row.len() != names.len() + 1 {
-            let problem = format!(
-                "{} times, and there are {} regions",
-                row.len() - 1,
-                names.len()
-            );
-            return Err((line, problem));
+        if cells.len() != names.len() {
+            return Err((
+                *line,
+                format!(
+                    "{} times, and there are {} regions",
+                    cells.len(),
+                    names.len()
+                ),
+            ));
         }
-        delays[from].clear();
-        for (to, cell) in row[1..].iter().enumerate() {
-            let time = match cell.as_str() {
-                // Many tables leave out how far a region is from itself.
-                "" if to == from => Some(Span::ZERO),
-                cell => delay(cell, unit, round_trip),
-            };
-            let Some(time) = time else {
-                let problem = match cell.as_str() {
-                    "" => format!("the time to `{}` is missing", shown(&names[to])),
-                    cell => format!("`{}` is no time from 0 on", shown(cell)),
-                };
-                return Err((line, problem));
-            };
-            delays[from].push(time);
+        if !delays[from].is_empty() {
+            return Err((
+                *line,
+                format!("the region `{}` has two rows", shown(&names[from])),
+            ));
+        }
+        for cell in cells {
+            if !is_time(cell) {
+                return Err((*line, format!("`{}` is no time from 0 on", shown(cell))));
+            }
+            delays[from].push(delay(cell, unit, round_trip));
         }
     }
     if let Some(missing) = delays.iter().position(Vec::is_empty) {
@@ -140,7 +198,10 @@ mod tests {
         let us = Span::from_micros;
         let (names, delays) = matrix(text, Span::from_millis(1), true).unwrap();
         assert_eq!(names, ["a", "b"]);
-        assert_eq!(delays, [us(200), us(46_050), us(45_900), us(500_000)]);
+        assert_eq!(
+            delays,
+            [us(200), us(46_050), us(45_900), us(500_000)].map(Some)
+        );
         let wrong = |text| matrix(text, Span::from_millis(1), false).unwrap_err();
         assert_eq!(
             wrong(",a,b\na,1,2"),
@@ -150,10 +211,16 @@ mod tests {
             wrong(",a\na,-1"),
             (2, "`-1` is no time from 0 on".to_owned())
         );
+        assert_eq!(wrong(",a,b\na,0,1\na,0,2").0, 3);
+        let names = |text| matrix(text, Span::from_millis(1), false).unwrap().0;
+        assert_eq!(names("0,5\n5,0"), ["0", "1"]);
+        assert_eq!(names(",7,8\n7,0,5\n8,5,0"), ["7", "8"]);
+        assert_eq!(names("x,0,5\ny,5,0"), ["x", "y"]);
         assert_eq!(
-            wrong(",a,b\na,,2\nb,,"),
-            (3, "the time to `a` is missing".to_owned())
+            names(",\"Washington, DC\"\n\"Washington, DC\",0"),
+            ["Washington, DC"]
         );
+        assert!(wrong(",5\n5,").1.contains("header or latencies"));
         assert_eq!(wrong(",a\nc,1").0, 2);
     }
 
@@ -168,6 +235,6 @@ mod tests {
     fn a_table_without_regions_is_rejected() {
         let (line, problem) = matrix("\nregions\n", Span::from_millis(1), false).unwrap_err();
         assert_eq!(line, 2);
-        assert!(problem.starts_with("the header names no regions"));
+        assert!(problem.starts_with("expected a square table"));
     }
 }

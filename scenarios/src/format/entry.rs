@@ -261,6 +261,14 @@ pub trait Configured: Debug + Send + Sync {
     fn bears(&self, _nodes: u32) -> Option<Resilience> {
         None
     }
+    /// Returns the mark with this name if it can explain a violation.
+    fn warning(&self, _name: &str) -> Option<&'static Mark> {
+        None
+    }
+    /// Returns whether its fault model is crash-recovery rather than crash-stop.
+    fn tolerates_restarts(&self) -> bool {
+        false
+    }
     /// Those of its properties that it promises only while nothing is lost or late and nobody crashes.
     fn while_calm(&self) -> &'static [&'static str] {
         &[]

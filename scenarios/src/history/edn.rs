@@ -10,35 +10,62 @@ use super::Unread;
 
 /// The events with their lines.
 pub(super) fn events(text: &str) -> Result<Vec<(usize, Value)>, Unread> {
+    let text = text.trim_start_matches('\u{feff}');
     let mut reader = Reader {
         text,
         chars: text.char_indices().peekable(),
         line: 1,
     };
     let mut all = Vec::new();
+    // The line on which the enclosing list of events begins.
+    let mut list = None;
     let has_edn_keys = text.contains(":process");
     while reader.skip() {
         let line = reader.line;
         let begin = reader.place();
-        if text[begin..].starts_with(char::is_alphabetic) {
+        let rest = &text[begin..];
+        if rest.starts_with(char::is_alphanumeric) {
             all.extend(reader.logged()?.map(|event| (line, event)));
-            continue;
-        }
-        // JSON has its keys in quotes.
-        let is_json = text[begin..].starts_with(['{', '[']) && {
-            let inside = text[begin..].trim_start_matches(['{', '[']).trim_start();
-            inside.starts_with(['"', '{']) && !has_edn_keys
-        };
-        let value = match is_json {
-            true => reader.json()?,
-            false => reader.value(0)?,
-        };
-        match value {
-            Value::Array(events) => all.extend(events.into_iter().map(|event| (line, event))),
-            event => all.push((line, event)),
+        } else if list.is_none() && rest.starts_with(['[', '(']) {
+            // The events of a list are read one by one, so that each has its own line number.
+            list = Some(line);
+            reader.next();
+        } else if list.is_some() && rest.starts_with([']', ')']) {
+            list = None;
+            reader.next();
+        } else {
+            // JSON has its keys in quotes.
+            let is_json = !has_edn_keys
+                && rest
+                    .strip_prefix('{')
+                    .is_some_and(|inside| inside.trim_start().starts_with('"'));
+            let event = if is_json {
+                reader.json()?
+            } else {
+                reader.value(0)?
+            };
+            all.push((line, event));
         }
     }
+    if let Some(line) = list {
+        reader.line = line;
+        return reader.wrong("this bracket is never closed");
+    }
     Ok(all)
+}
+
+/// Parses a single EDN value.
+pub(super) fn value(text: &str) -> Result<Value, Unread> {
+    let mut reader = Reader {
+        text,
+        chars: text.char_indices().peekable(),
+        line: 1,
+    };
+    let value = reader.value(0)?;
+    if reader.skip() {
+        return reader.wrong("expected a single value");
+    }
+    Ok(value)
 }
 
 struct Reader<'t> {
@@ -105,6 +132,11 @@ impl Reader<'_> {
             event = Some(json!({
                 "process": process, "type": self.value(0)?, "f": self.value(0)?, "value": self.value(0)?
             }));
+            if self.place() > end {
+                return self.wrong(
+                    "the previous line is incomplete; expected a process, type, function and value",
+                );
+            }
         }
         self.pass_to(end);
         Ok(event)
@@ -140,6 +172,9 @@ impl Reader<'_> {
                 let start = self.place();
                 let items = self.items('}', depth)?;
                 let key_length_max = (self.place() - start).saturating_mul(KEY_GROWTH_MAX);
+                if items.len() % 2 != 0 {
+                    return self.wrong("this map has a key without a value");
+                }
                 let mut fields = Map::new();
                 for pair in items.chunks(2) {
                     if let [key, value] = pair {
@@ -147,7 +182,9 @@ impl Reader<'_> {
                         if key.len() > key_length_max {
                             return self.wrong("maps are nested too deeply as keys of other maps; use keywords or strings as keys");
                         }
-                        fields.insert(key, value.clone());
+                        if fields.insert(key, value.clone()).is_some() {
+                            return self.wrong("this map has a duplicate key");
+                        }
                     }
                 }
                 Ok(Value::Object(fields))
@@ -159,7 +196,10 @@ impl Reader<'_> {
             Some('#') => {
                 self.next();
                 if self.chars.peek().is_some_and(|(_, c)| *c == '{') {
-                    return Ok(Value::Array(self.items('}', depth)?));
+                    // Equal sets must compare equal, whatever the order of their elements.
+                    let mut elements = self.items('}', depth)?;
+                    elements.sort_by_cached_key(Value::to_string);
+                    return Ok(Value::Array(elements));
                 }
                 self.word();
                 self.value(depth + 1)
@@ -172,7 +212,7 @@ impl Reader<'_> {
                     "nil" => Value::Null,
                     "true" => Value::Bool(true),
                     "false" => Value::Bool(false),
-                    word => match plain.parse::<i64>() {
+                    word => match plain.trim_start_matches('+').parse::<serde_json::Number>() {
                         Ok(number) => number.into(),
                         Err(_) => Value::from(word.trim_start_matches(':')),
                     },

@@ -1,26 +1,75 @@
 //! Histories that others have recorded, judged for linearizability: the operation logs of Jepsen and Porcupine.
 //!
 //! Each event of a log says which process did what: it `invoke`d an operation, which then was `ok`, has `fail`ed (it did not happen),
-//! or nobody knows (`info`). Events stand in the order in which they happened, or all say their `time`. Keys are judged apart.
+//! or nobody knows (`info`). Events stand in the order in which they happened, or all have a `time`; operations that touch at equal times are concurrent.
+//! Each key is checked separately.
 
 mod edn;
 mod models;
+mod operations;
 
-use std::cmp::Ordering;
-use std::collections::BTreeMap;
 use std::fmt;
 
 use abstractions::rpc::Service;
 use abstractions::rpc::property::{
-    Operation, Response, STEPS, STEPS_PER_CALL, Unexplained, Verdict, judge,
+    Operation, Response, STEPS, STEPS_PER_CALL, Unexplained, Verdict, judge_within,
 };
 use serde_json::Value;
 
 pub use models::Model;
-use models::{Queue, Register, Said};
+use models::{Mutex, Queue, Register, Said, Set};
+use operations::{Call, Ending};
 
 /// Maximum number of search steps per key. The search is exponential, so a fuzzer would report the full budget as a timeout.
 const STEPS_MAX: u64 = if cfg!(fuzzing) { 2_000 } else { 100 * STEPS };
+
+/// How to interpret and check a history.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Options {
+    /// The data type.
+    pub model: Model,
+    /// The initial value of every register. `None` is `nil`. The other models start empty and ignore it.
+    pub initial: Option<InitialValue>,
+    /// The meaning of two-element values. `None` infers it, and rejects a history that allows both.
+    pub pairs: Option<Pairs>,
+    /// Approximate memory limit of the search, in bytes.
+    pub memory: u64,
+}
+
+impl Options {
+    /// Returns the default options for a model, with a memory limit of 1 GiB.
+    #[must_use]
+    pub const fn new(model: Model) -> Options {
+        Options {
+            model,
+            initial: None,
+            pairs: None,
+            memory: 1 << 30,
+        }
+    }
+}
+
+/// The initial value of a register, parsed from EDN such as `0` or `"a"`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InitialValue(String);
+
+impl std::str::FromStr for InitialValue {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let value = edn::value(text).map_err(|error| error.problem)?;
+        Ok(InitialValue(models::plain(&value)))
+    }
+}
+
+/// The meaning of a value with two elements, such as `[1 2]`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Pairs {
+    /// A key and its value.
+    KeyValue,
+    /// A single value.
+    Value,
+}
 
 /// What is wrong with a log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,9 +91,11 @@ impl fmt::Display for Unread {
 pub struct Judged {
     /// How many operations there were.
     pub operations: usize,
+    /// How many of them completed successfully. Without any, there is nothing to check.
+    pub completed: usize,
     /// On how many keys.
     pub keys: usize,
-    /// The keys that took too many steps: nobody knows.
+    /// The keys for which the search reached its step or memory limit.
     pub undecided: Vec<String>,
     /// The first answer that no order of the operations explains.
     pub wrong: Option<Counterexample>,
@@ -59,47 +110,40 @@ pub struct Counterexample {
     pub what: String,
     /// The operations that may have to do with it, each a line: those before it that changed something last, and those beside it.
     pub around: Vec<String>,
+    /// A value that was read but never written, and so may be the register's initial value.
+    pub unwritten: Option<String>,
 }
 
-/// A call of a log.
-#[derive(Clone, Debug)]
-struct Call {
-    process: String,
-    said: Said,
-    begun: (u64, usize),
-    ended: Option<(u64, usize, Ending, Value)>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Ending {
-    Ok,
-    Failed,
-    Unknown,
-}
-
-/// Judges a log against a model.
+/// Checks whether a history is linearizable.
 ///
 /// # Errors
-/// The first event that makes no sense.
-pub fn check(text: &str, model: Model) -> Result<Judged, Unread> {
-    let mut events = edn::events(text)?;
-    // The logs of several clients may stand one after the other.
-    if events.iter().all(|(_, event)| event["time"].is_number()) {
-        events.sort_by(|(_, one), (_, other)| earlier(&one["time"], &other["time"]));
-    }
-    let calls = calls(&events)?;
-    let operations = calls.values().map(Vec::len).sum();
+/// The first event that is malformed or ambiguous.
+pub fn check(text: &str, options: &Options) -> Result<Judged, Unread> {
+    let calls = operations::by_key(&edn::events(text)?, options)?;
+    let is_ok = |call: &&Call| matches!(call.ended, Some((_, _, Ending::Ok, _)));
     let mut judged = Judged {
-        operations,
+        operations: calls.values().map(Vec::len).sum(),
+        completed: calls.values().flatten().filter(is_ok).count(),
         keys: calls.len(),
         undecided: Vec::new(),
         wrong: None,
     };
-    for (key, calls) in calls {
-        let (found, decided) = match model {
-            Model::Register => of_object::<Register>(&key, &calls)?,
-            Model::Queue => of_object::<Queue>(&key, &calls)?,
-        };
+    for (key, mut calls) in calls {
+        if let (Model::Register, Some(InitialValue(value))) = (options.model, &options.initial) {
+            let write = Call {
+                process: String::new(),
+                said: Said::Write(value.clone()),
+                begun: (0, INITIAL),
+                ended: Some((0, INITIAL, Ending::Ok, Value::Null)),
+            };
+            calls.insert(0, write);
+        }
+        let (found, decided) = match options.model {
+            Model::Register => of_object::<Register>(&key, &calls, options),
+            Model::Queue => of_object::<Queue>(&key, &calls, options),
+            Model::Mutex => of_object::<Mutex>(&key, &calls, options),
+            Model::Set => of_object::<Set>(&key, &calls, options),
+        }?;
         if !decided {
             judged.undecided.push(key);
         }
@@ -108,94 +152,34 @@ pub fn check(text: &str, model: Model) -> Result<Judged, Unread> {
     Ok(judged)
 }
 
-/// Orders timestamps, which may mix integers and floats. Sorting panics unless this is a total order.
-fn earlier(one: &Value, other: &Value) -> Ordering {
-    let real = |time: &Value| time.as_f64().unwrap_or_default();
-    // Breaks ties between large integers that round to the same float.
-    #[expect(
-        clippy::cast_possible_truncation,
-        reason = "exact wherever an integer can tie with the float"
-    )]
-    let integer = |time: &Value| {
-        let exact = time.as_number().and_then(serde_json::Number::as_i128);
-        exact.unwrap_or(real(time) as i128)
-    };
-    let rounded = real(one).total_cmp(&real(other));
-    rounded.then_with(|| integer(one).cmp(&integer(other)))
-}
-
-/// The calls by their keys, in the order of their beginnings.
-fn calls(events: &[(usize, Value)]) -> Result<BTreeMap<String, Vec<Call>>, Unread> {
-    let mut all: BTreeMap<String, Vec<Call>> = BTreeMap::new();
-    let mut open: BTreeMap<String, (String, usize)> = BTreeMap::new();
-    for ((line, event), clock) in events.iter().zip(1..) {
-        let wrong = |problem: String| Unread {
-            line: *line,
-            problem,
-        };
-        let text = |name: &str| match &event[name] {
-            Value::Null => Err(wrong(format!("an event without `{name}`"))),
-            Value::String(text) => Ok(text.clone()),
-            other => Ok(other.to_string()),
-        };
-        let (process, kind) = (text("process")?, text("type")?);
-        // What the tester does to the cluster is no operation on it.
-        if process == "nemesis" {
-            continue;
-        }
-        let (key, value) = models::keyed(event);
-        let ending = match kind.as_str() {
-            "invoke" | "call" => {
-                let said = Said::read(&text("f")?, &value).map_err(wrong)?;
-                let calls = all.entry(key.clone()).or_default();
-                open.insert(process.clone(), (key, calls.len()));
-                calls.push(Call {
-                    process,
-                    said,
-                    begun: (clock, *line),
-                    ended: None,
-                });
-                continue;
-            }
-            "ok" | "return" => Ending::Ok,
-            "fail" => Ending::Failed,
-            "info" => Ending::Unknown,
-            other => {
-                let problem = format!("`{other}`, expected invoke, ok, fail or info");
-                return Err(wrong(problem));
-            }
-        };
-        let Some((key, place)) = open.remove(&process) else {
-            if ending == Ending::Unknown {
-                continue;
-            }
-            return Err(wrong(format!(
-                "process {process} has not asked for anything"
-            )));
-        };
-        if let Some(call) = all.get_mut(&key).and_then(|calls| calls.get_mut(place)) {
-            call.ended = Some((clock, *line, ending, value));
-        }
-    }
-    Ok(all)
-}
+/// The line number of the write that stands for the initial value.
+const INITIAL: usize = 0;
 
 type Found = (Option<Counterexample>, bool);
 
-/// Judges the calls on one object. False if it took too many steps.
-fn of_object<S: models::Object>(key: &str, calls: &[Call]) -> Result<Found, Unread> {
+/// Checks the operations on one key. The flag is false if the search reached a limit.
+fn of_object<S: models::Object>(
+    key: &str,
+    calls: &[Call],
+    options: &Options,
+) -> Result<Found, Unread> {
     let operation = |call: &Call| -> Result<Operation<S>, Unread> {
-        let wrong = |line: usize| move |problem: String| Unread { line, problem };
-        let request = S::request(&call.said).map_err(wrong(call.begun.1))?;
         let response = match &call.ended {
             None | Some((_, _, Ending::Unknown, _)) => Response::Pending,
             Some((_, _, Ending::Failed, _)) => Response::NotExecuted,
             Some((at, line, Ending::Ok, value)) => {
-                Response::Returned(*at, S::reply(&call.said, value).map_err(wrong(*line))?)
+                let reply = S::reply(&call.said, value);
+                Response::Returned(
+                    *at,
+                    reply.map_err(|problem| Unread {
+                        line: *line,
+                        problem,
+                    })?,
+                )
             }
         };
         Ok(Operation {
-            request,
+            request: S::request(&call.said),
             begun: call.begun.0,
             response,
             guess: Operation::<S>::NO_GUESS,
@@ -203,14 +187,38 @@ fn of_object<S: models::Object>(key: &str, calls: &[Call]) -> Result<Found, Unre
     };
     let history: Vec<Operation<S>> = calls.iter().map(operation).collect::<Result<_, _>>()?;
     let steps = STEPS + STEPS_PER_CALL * history.len() as u64;
-    Ok(match judge(&history, steps.min(STEPS_MAX)) {
-        Verdict::Linearizable => (None, true),
-        Verdict::Undecided => (None, false),
-        Verdict::Unexplained(unexplained) => (
-            Some(counterexample(key, calls, &history, &unexplained)),
-            true,
-        ),
-    })
+    Ok(
+        match judge_within(&history, steps.min(STEPS_MAX), options.memory) {
+            Verdict::Linearizable => (None, true),
+            Verdict::Undecided => (None, false),
+            Verdict::Unexplained(unexplained) => {
+                let mut wrong = counterexample(key, calls, &history, &unexplained);
+                if options.model == Model::Register && options.initial.is_none() {
+                    wrong.unwritten = unwritten(calls, &calls[unexplained.place]);
+                }
+                (Some(wrong), true)
+            }
+        },
+    )
+}
+
+/// Returns the value that `culprit` observed, if it was never written and no write had completed before.
+fn unwritten(calls: &[Call], culprit: &Call) -> Option<String> {
+    let observed = match (&culprit.said, &culprit.ended) {
+        (Said::Read, Some((.., value))) => models::plain(value),
+        (Said::CompareAndSet(old, _), _) => old.clone(),
+        _ => return None,
+    };
+    let rules_out = |call: &Call| {
+        let precedes = matches!(call.ended, Some((at, _, Ending::Ok, _)) if at < culprit.begun.0);
+        match &call.said {
+            Said::Write(value) | Said::CompareAndSet(_, value) | Said::Append(value) => {
+                precedes || *value == observed
+            }
+            _ => precedes,
+        }
+    };
+    (!calls.iter().any(rules_out)).then_some(observed)
 }
 
 /// So many operations are shown around the one that is wrong.
@@ -224,6 +232,9 @@ fn counterexample<S: Service>(
 ) -> Counterexample {
     let line = |place: usize| {
         let (call, operation) = (&calls[place], &history[place]);
+        if let (INITIAL, Said::Write(value)) = (call.begun.1, &call.said) {
+            return format!("initial value {value}");
+        }
         let (answer, end) = match (&operation.response, &call.ended) {
             (Response::Returned(_, reply), Some((_, line, ..))) => {
                 (reply.to_string(), line.to_string())
@@ -270,15 +281,127 @@ fn counterexample<S: Service>(
         key: key.to_owned(),
         what: format!("{}, {why}", line(wrong.place)),
         around: around.into_iter().map(line).collect(),
+        unwritten: None,
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::cmp::Ordering;
+
+    use super::operations::earlier;
     use super::*;
 
+    fn check(text: &str, model: Model) -> Result<Judged, Unread> {
+        super::check(text, &Options::new(model))
+    }
+
+    /// Builds a history from lines of `PROCESS TYPE FUNCTION VALUE`, separated by semicolons.
+    fn history(events: &str) -> String {
+        let event = |event: &str| {
+            let [process, kind, f, value] = event.trim().splitn(4, ' ').collect::<Vec<_>>()[..]
+            else {
+                panic!("{event}");
+            };
+            format!("{{:process {process} :type :{kind} :f :{f} :value {value}}}\n")
+        };
+        events.split(';').map(event).collect()
+    }
+
+    #[test]
+    fn a_mutex_has_one_holder() {
+        let is_valid = |events: &str| {
+            check(&history(events), Model::Mutex)
+                .unwrap()
+                .wrong
+                .is_none()
+        };
+        let (first, second) = (
+            "0 invoke acquire nil; 0 ok acquire nil",
+            "1 invoke acquire nil; 1 ok acquire nil",
+        );
+        assert!(!is_valid(&format!("{first}; {second}")));
+        assert!(is_valid(&format!(
+            "{first}; 0 invoke release nil; {second}"
+        )));
+        assert!(is_valid(&format!(
+            "{first}; 1 invoke acquire nil; 1 fail acquire nil"
+        )));
+        assert!(!is_valid("0 invoke release nil; 0 ok release nil"));
+    }
+
+    #[test]
+    fn a_set_returns_every_added_element_once() {
+        for (read, is_valid) in [
+            ("#{2 1}", true),
+            ("[1]", true),
+            ("#{2}", false),
+            ("[1 1]", false),
+            ("nil", false),
+        ] {
+            let events = format!(
+                "0 invoke add 1; 0 ok add 1; 0 invoke add 2; 1 invoke read nil; 1 ok read {read}"
+            );
+            let judged = check(&history(&events), Model::Set).unwrap();
+            assert_eq!(judged.wrong.is_none(), is_valid, "{read}");
+        }
+    }
+
+    #[test]
+    fn ambiguous_histories_are_rejected() {
+        for (events, line, problem) in [
+            (
+                "0 invoke write 1; 0 ok write 1; 0 invoke read nil; 0 ok read \"1\"",
+                4,
+                "same value",
+            ),
+            (
+                "0 invoke write \"\"; 0 ok write \"\"; 0 invoke read nil; 0 ok read nil",
+                4,
+                "same value",
+            ),
+            ("0 invoke write 1; 0 invoke write 2", 2, "pending operation"),
+            (
+                "0 invoke write 1; 0 ok read 1",
+                2,
+                "differs from the invocation",
+            ),
+            (
+                "0 invoke read [1 nil]; 0 ok read [2 5]",
+                2,
+                "differs from the invocation",
+            ),
+            ("0 invoke read [1 nil]; 1 invoke write 5", 2, "[key value]"),
+            ("0 invoke write [1 2]; 0 ok write [1 2]", 1, "--pairs"),
+            (
+                "0 invoke write 1 :time 1; 0 ok write 1",
+                2,
+                "all events a time",
+            ),
+            ("0 invoke write 1 :value 2", 1, "duplicate key"),
+            ("0 invoke write 1 :time", 1, "without a value"),
+        ] {
+            let error = check(&history(events), Model::Register).unwrap_err();
+            assert!(
+                error.line == line && error.problem.contains(problem),
+                "{events}: {error}"
+            );
+        }
+    }
+
+    #[test]
+    fn fractional_times_order_events() {
+        let events = "1 invoke read nil :time 0.3; 1 ok read nil :time 0.4; 0 invoke write 1 :time 0.1; 0 ok write 1 :time 0.2";
+        assert!(
+            check(&history(events), Model::Register)
+                .unwrap()
+                .wrong
+                .is_some()
+        );
+    }
+
     const STALE: &str = "
-{:process 0, :type :invoke, :f :write, :value 1, :time 10, :index 0}
+{:process 0, :type :invoke, :f :write, :value 1, :index 0}
 {:process 0, :type :ok, :f :write, :value 1}
 {:process 1, :type :invoke, :f :write, :value 2}
 {:process :nemesis, :type :info, :f :start, :value nil}
@@ -323,7 +446,7 @@ mod tests {
             {"process":0,"type":"ok","f":"write","value":"x","time":20}"#;
         assert_eq!(check(log, Model::Register).unwrap().wrong, None);
         let without = log.replacen(",\"time\":10", "", 1);
-        assert!(check(&without, Model::Register).unwrap().wrong.is_some());
+        assert_eq!(check(&without, Model::Register).unwrap_err().line, 3);
     }
 
     #[test]
@@ -363,12 +486,12 @@ INFO  jepsen.util - 2\t:ok\t:read\tnil";
         let said = |text: &str| check(text, Model::Register).unwrap_err().to_string();
         assert_eq!(
             said("{:process 0 :type :ok :f :read}"),
-            "line 1: process 0 has not asked for anything"
+            "line 1: process 0 has no pending operation"
         );
         assert_eq!(said("\n{:type :ok}"), "line 2: an event without `process`");
         assert_eq!(
             said("{:process 0 :type :invoke :f :push :value 1}"),
-            "line 1: `push`, expected read, write, append, cas, enqueue or dequeue"
+            "line 1: `push`, expected read, write, append or cas; `--model` selects another data type"
         );
         assert_eq!(said("{:process 0"), "line 1: this bracket is never closed");
     }

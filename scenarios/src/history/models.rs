@@ -1,6 +1,6 @@
-//! What the objects of a log are: registers, or queues.
+//! Sequential specifications of registers, queues, mutexes and sets.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::fmt;
 
 use abstractions::rpc::Service;
@@ -15,6 +15,10 @@ pub enum Model {
     Register,
     /// A queue for each key: first in, first out.
     Queue,
+    /// A mutex for each key: acquire and release.
+    Mutex,
+    /// A set for each key: add, remove, and read all elements.
+    Set,
 }
 
 /// What a process asked for, as logs write it.
@@ -28,10 +32,14 @@ pub(super) enum Said {
     CompareAndSet(String, String),
     Enqueue(String),
     Dequeue,
+    Acquire,
+    Release,
+    Add(String),
+    Remove(String),
 }
 
 /// How a value is written; nothing, or an empty text, is `nil`.
-fn plain(value: &Value) -> String {
+pub(super) fn plain(value: &Value) -> String {
     match value {
         Value::Null => "nil".to_owned(),
         Value::String(text) if text.is_empty() => "nil".to_owned(),
@@ -40,34 +48,31 @@ fn plain(value: &Value) -> String {
     }
 }
 
-/// The key and the value of an event. Jepsen writes `:value [key value]` where it tests several registers at once.
-pub(super) fn keyed(event: &Value) -> (String, Value) {
-    let value = event["value"].clone();
-    if !event["key"].is_null() {
-        return (plain(&event["key"]), value);
-    }
-    let is_cas = matches!(event["f"].as_str(), Some("cas"));
-    match value.as_array().map(Vec::as_slice) {
-        Some([key, value]) if !is_cas || value.is_array() => (plain(key), value.clone()),
-        _ => (String::new(), value),
-    }
-}
-
 impl Said {
-    pub(super) fn read(name: &str, value: &Value) -> Result<Said, String> {
-        Ok(match name {
-            "read" | "get" => Said::Read,
-            "write" | "put" | "set" => Said::Write(plain(value)),
-            "append" => Said::Append(plain(value)),
-            "cas" => match value.as_array().map(Vec::as_slice) {
+    pub(super) fn read(model: Model, name: &str, value: &Value) -> Result<Said, String> {
+        Ok(match (model, name) {
+            (Model::Register | Model::Set, "read" | "get") => Said::Read,
+            (Model::Register, "write" | "put" | "set") => Said::Write(plain(value)),
+            (Model::Register, "append") => Said::Append(plain(value)),
+            (Model::Register, "cas") => match value.as_array().map(Vec::as_slice) {
                 Some([old, new]) => Said::CompareAndSet(plain(old), plain(new)),
                 _ => return Err("`cas` takes two values, the old one and the new one".to_owned()),
             },
-            "enqueue" | "add" => Said::Enqueue(plain(value)),
-            "dequeue" | "poll" => Said::Dequeue,
-            other => {
+            (Model::Queue, "enqueue" | "add") => Said::Enqueue(plain(value)),
+            (Model::Queue, "dequeue" | "poll") => Said::Dequeue,
+            (Model::Mutex, "acquire" | "lock") => Said::Acquire,
+            (Model::Mutex, "release" | "unlock") => Said::Release,
+            (Model::Set, "add") => Said::Add(plain(value)),
+            (Model::Set, "remove") => Said::Remove(plain(value)),
+            _ => {
+                let expected = match model {
+                    Model::Register => "read, write, append or cas",
+                    Model::Queue => "enqueue or dequeue",
+                    Model::Mutex => "acquire or release",
+                    Model::Set => "add, remove or read",
+                };
                 return Err(format!(
-                    "`{other}`, expected read, write, append, cas, enqueue or dequeue"
+                    "`{name}`, expected {expected}; `--model` selects another data type"
                 ));
             }
         })
@@ -76,8 +81,8 @@ impl Said {
 
 /// An object that logs are about.
 pub(super) trait Object: Service {
-    /// What was asked of it.
-    fn request(said: &Said) -> Result<Self::Request, String>;
+    /// Converts an operation that [`Said::read`] accepted for this model.
+    fn request(said: &Said) -> Self::Request;
 
     /// What it answered, where that was ok.
     fn reply(said: &Said, value: &Value) -> Result<Self::Reply, String>;
@@ -141,7 +146,7 @@ impl Service for Register {
                 return RegisterReply::Different;
             }
             RegisterRequest::Write(value) | RegisterRequest::CompareAndSet(_, value) => {
-                *state = Some(value.clone());
+                *state = Some(value.clone()).filter(|value| value != "nil");
             }
             RegisterRequest::Append(value) => state.get_or_insert_default().push_str(value),
         }
@@ -154,16 +159,13 @@ impl Service for Register {
 }
 
 impl Object for Register {
-    fn request(said: &Said) -> Result<RegisterRequest, String> {
-        Ok(match said.clone() {
-            Said::Read => RegisterRequest::Read,
+    fn request(said: &Said) -> RegisterRequest {
+        match said.clone() {
             Said::Write(value) => RegisterRequest::Write(value),
             Said::Append(value) => RegisterRequest::Append(value),
             Said::CompareAndSet(old, new) => RegisterRequest::CompareAndSet(old, new),
-            Said::Enqueue(_) | Said::Dequeue => {
-                return Err("this is about a queue (`--model queue`)".to_owned());
-            }
-        })
+            _ => RegisterRequest::Read,
+        }
     }
 
     fn reply(said: &Said, value: &Value) -> Result<RegisterReply, String> {
@@ -228,11 +230,10 @@ impl Service for Queue {
 }
 
 impl Object for Queue {
-    fn request(said: &Said) -> Result<QueueRequest, String> {
-        match said.clone() {
-            Said::Enqueue(value) => Ok(QueueRequest::Enqueue(value)),
-            Said::Dequeue => Ok(QueueRequest::Dequeue),
-            _ => Err("this is about a register (`--model register`)".to_owned()),
+    fn request(said: &Said) -> QueueRequest {
+        match said {
+            Said::Enqueue(value) => QueueRequest::Enqueue(value.clone()),
+            _ => QueueRequest::Dequeue,
         }
     }
 
@@ -241,5 +242,142 @@ impl Object for Queue {
             Said::Dequeue => QueueReply::Is(plain(value)),
             _ => QueueReply::Enqueued,
         })
+    }
+}
+
+/// A non-reentrant mutex that any process may release, as in Knossos.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct Mutex;
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) enum MutexRequest {
+    Acquire,
+    Release,
+}
+
+shown!(MutexRequest {
+    MutexRequest::Acquire => ("acquire"),
+    MutexRequest::Release => ("release"),
+});
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) enum MutexReply {
+    Done,
+    AlreadyHeld,
+    NotHeld,
+}
+
+shown!(MutexReply {
+    MutexReply::Done => ("ok"),
+    MutexReply::AlreadyHeld => ("already held"),
+    MutexReply::NotHeld => ("not held"),
+});
+
+impl Service for Mutex {
+    type Request = MutexRequest;
+    type Reply = MutexReply;
+    /// Whether the mutex is held.
+    type State = bool;
+
+    fn apply(held: &mut bool, request: &MutexRequest, _: LocalTime) -> MutexReply {
+        let acquires = *request == MutexRequest::Acquire;
+        match (std::mem::replace(held, acquires), acquires) {
+            (true, true) => MutexReply::AlreadyHeld,
+            (false, false) => MutexReply::NotHeld,
+            _ => MutexReply::Done,
+        }
+    }
+
+    fn reads(_: &MutexRequest) -> bool {
+        false
+    }
+}
+
+impl Object for Mutex {
+    fn request(said: &Said) -> MutexRequest {
+        match said {
+            Said::Acquire => MutexRequest::Acquire,
+            _ => MutexRequest::Release,
+        }
+    }
+
+    fn reply(_: &Said, value: &Value) -> Result<MutexReply, String> {
+        match value {
+            Value::Bool(false) => Err(
+                "`ok` with the value `false` is ambiguous; record a failed attempt as `fail`"
+                    .to_owned(),
+            ),
+            _ => Ok(MutexReply::Done),
+        }
+    }
+}
+
+/// A set whose reads return all elements.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct Set;
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) enum SetRequest {
+    Add(String),
+    Remove(String),
+    Read,
+}
+
+shown!(SetRequest {
+    SetRequest::Add(element) => ("add {element}"),
+    SetRequest::Remove(element) => ("remove {element}"),
+    SetRequest::Read => ("read"),
+});
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) enum SetReply {
+    Done,
+    /// All elements, sorted.
+    Elements(Vec<String>),
+}
+
+shown!(SetReply {
+    SetReply::Done => ("ok"),
+    SetReply::Elements(elements) => ("{{{}}}", elements.join(" ")),
+});
+
+impl Service for Set {
+    type Request = SetRequest;
+    type Reply = SetReply;
+    type State = BTreeSet<String>;
+
+    fn apply(state: &mut Self::State, request: &SetRequest, _: LocalTime) -> SetReply {
+        match request {
+            SetRequest::Add(element) => state.insert(element.clone()),
+            SetRequest::Remove(element) => state.remove(element),
+            SetRequest::Read => return SetReply::Elements(state.iter().cloned().collect()),
+        };
+        SetReply::Done
+    }
+
+    fn reads(request: &SetRequest) -> bool {
+        *request == SetRequest::Read
+    }
+}
+
+impl Object for Set {
+    fn request(said: &Said) -> SetRequest {
+        match said {
+            Said::Add(element) => SetRequest::Add(element.clone()),
+            Said::Remove(element) => SetRequest::Remove(element.clone()),
+            _ => SetRequest::Read,
+        }
+    }
+
+    fn reply(said: &Said, value: &Value) -> Result<SetReply, String> {
+        let mut elements: Vec<String> = match (said, value) {
+            (Said::Read, Value::Null) => Vec::new(),
+            (Said::Read, Value::Array(elements)) => elements.iter().map(plain).collect(),
+            (Said::Read, _) => return Err("a read of a set returns a set or a list".to_owned()),
+            _ => return Ok(SetReply::Done),
+        };
+        // Duplicates are kept: a set that returns an element twice is wrong.
+        elements.sort();
+        Ok(SetReply::Elements(elements))
     }
 }

@@ -17,7 +17,7 @@
 //! ```
 
 mod facts;
-mod file;
+pub(crate) mod file;
 mod impossible;
 mod plain;
 mod random;

@@ -1,6 +1,6 @@
 //! Remote calls, as scenarios see them.
 
-use abstractions::rpc::property::{ASKABLE, Effort, Latency, checker};
+use abstractions::rpc::property::{ASKABLE, Availability, Effort, Latency, checker};
 use abstractions::rpc::{
     Bank, BankRequest, Both, Call, Counter, CounterRequest, Fenced, FencedRequest, KeyValue,
     KeyValueRequest, Rpc, Service,
@@ -177,6 +177,10 @@ impl Family for Rpc<Services> {
             Observer {
                 metrics: Latency::<Services>::METRICS,
                 observer: |_, _| Box::new(Latency::<Services>::new()),
+            },
+            Observer {
+                metrics: Availability::METRICS,
+                observer: |_, _| Box::new(Availability::default()),
             },
         ]
     }

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io;
-use std::path::{MAIN_SEPARATOR, Path, PathBuf};
+use std::path::{Component, MAIN_SEPARATOR, Path, PathBuf};
 
 use sim_core::kernel::canonical::Fold;
 
@@ -16,6 +16,9 @@ use super::words::shown;
 
 /// Maximum size in bytes of one file, and of all files that a scenario references together.
 const LENGTH_MAX: u64 = 256 << 20;
+
+/// The file that marks a directory as an unpacked bundle.
+pub const BUNDLE_MANIFEST: &str = "stormglass.json";
 
 /// A file that a scenario names, and what is in it.
 #[derive(Clone, Debug, Default)]
@@ -123,7 +126,17 @@ fn read(at: At<'_, '_>, written: String) -> Option<NamedFile> {
     if total.get() > LENGTH_MAX {
         return None;
     }
-    let read = match text_of(&path) {
+    let is_outside = |part| !matches!(part, Component::Normal(_) | Component::CurDir);
+    let escapes_bundle = Path::new(&written).components().any(is_outside)
+        && at.f.cx.folder().join(BUNDLE_MANIFEST).exists();
+    let text = if escapes_bundle {
+        Err(io::Error::other(
+            "a scenario from a bundle can read only the files in that bundle",
+        ))
+    } else {
+        text_of(&path)
+    };
+    let read = match text {
         Ok(text) => Ok((text, Found::Outside(path.clone()))),
         Err(error) => inside().ok_or(error),
     };

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use abstractions::rpc::property::Availability;
 use sim_core::kernel::id::NodeId;
 
 use super::Reason;
@@ -11,6 +12,16 @@ use crate::metrics::{Figure, Metrics};
 /// The kinds of messages behind a count of messages, or who did what is counted, and to whom.
 pub(super) fn of(metrics: &Metrics, metric: &str) -> Option<Reason> {
     kinds(metrics, metric).or_else(|| pairs(metrics, metric))
+}
+
+/// Lists the unsuccessful calls by outcome, if `metric` is their success ratio.
+pub(super) fn failed_calls(metrics: &Metrics, metric: &str) -> Option<Reason> {
+    let part = |name: &&str| {
+        let count = metrics.get(name).filter(|it| *it != Figure::Whole(0))?;
+        Some(format!("{name} {count}"))
+    };
+    let parts: Vec<String> = Availability::FAILURES.iter().filter_map(part).collect();
+    (metric == "success_ratio" && !parts.is_empty()).then(|| reason(parts.join(", ")))
 }
 
 /// Most kinds of messages that are told one by one.

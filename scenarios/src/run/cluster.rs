@@ -78,8 +78,15 @@ pub(super) fn watched(scenario: &Scenario) -> Watched {
         whom: scenario.expect[place].whom.clone(),
     });
     let metrics = scenario.protocol.metrics().into_iter();
+    let mut assertions = scenario.expect.iter();
+    let checks_recovery = assertions.any(|one| matches!(one.sentence, Sentence::Recovery { .. }));
     let asked: Vec<Metric> = metrics
-        .filter(|metric| scenario.asks_for(metric.name))
+        .filter(|metric| {
+            scenario.asks_for(metric.name)
+                || checks_recovery && metric.name == "pending_calls"
+                // The explanation of a low ratio lists the failed calls by outcome.
+                || metric.name == "unknown_calls" && scenario.asks_for("success_ratio")
+        })
         .collect();
     Watched {
         levels: asked.iter().any(|metric| metric.unit == Unit::Level),

@@ -176,6 +176,11 @@ pub(super) fn judge(
                         trend,
                     );
                     let too_many = matches!(comparison, Comparison::Less | Comparison::AtMost);
+                    if finding.is_violation() && !too_many {
+                        finding
+                            .why
+                            .extend(breakdown::failed_calls(&metrics, &term.metric));
+                    }
                     if finding.is_violation() && too_many && term.kind.is_none() {
                         finding.why.extend(breakdown::of(&metrics, &term.metric));
                         finding.slowest = match term.metric.as_str() {
@@ -235,17 +240,26 @@ fn recovery(
     let (mut seen, mut last) = (false, repair.at);
     let length = Span::from_nanos(within.as_nanos() / 10);
     for (at, metrics) in over_time.windows(repair.at, length) {
-        let Some(figure) = metrics.figure(term) else {
-            continue;
+        let count = |name| metrics.get(name).map(Figure::number);
+        let figure = metrics.figure(term);
+        let is_stalled = match count("pending_calls") {
+            Some(pending) => pending > 0.0 && count("completed_calls") == Some(0.0),
+            // Other ports do not report completions: requests are pending until the first sample.
+            None => figure.is_none() && !seen && count("requests") > Some(0.0),
         };
-        (seen, last) = (true, at);
-        if !is_good(figure) {
-            bad_until = Some(at);
+        // The last window may be too short for anything to complete.
+        if is_stalled && metrics.virtual_time_ns >= length.as_nanos() {
+            (bad_until, last) = (Some(at), at);
+        } else if let Some(figure) = figure {
+            (seen, last) = (true, at);
+            if !is_good(figure) {
+                bad_until = Some(at);
+            }
         }
     }
     let after = after_repair(scenario, repair);
     let took = bad_until.map_or(Span::ZERO, |at| at.since(repair.at));
-    if !seen {
+    if !seen && bad_until.is_none() {
         return (Status::NotExercised, format!("nothing to measure {after}"));
     }
     let status = match took <= within {

@@ -40,7 +40,7 @@ pub use parts::{PartRun, join};
 pub use plan::Split;
 pub use playback::{Change, Playback, StatusChange, playback};
 pub use replications::Replications;
-pub use simulate::Panicked;
+pub use simulate::{Panicked, record_panic_location};
 use simulate::{Simulated, engine, simulate};
 
 /// Most events that are recorded where the scenario does not say `trace: Full`.
@@ -251,10 +251,10 @@ fn run_on<'s>(
     let Simulated {
         outcome,
         reader,
-        panicked,
+        mut panicked,
     } = simulate(&mut engine, scenario, recorded, activity, reader);
     drop(engine);
-    let difference = options
+    let mut difference = options
         .twice
         .then(|| twice(scenario, level, &outcome))
         .flatten();
@@ -262,9 +262,8 @@ fn run_on<'s>(
     metrics.steps = steps(scenario, &outcome, &metrics);
     let over_time = reader.finish(scenario, metrics);
     let mut findings = findings(scenario, &outcome, &over_time, panicked.as_ref());
-    let is_asked_why = !options.without_reasons;
-    if is_asked_why {
-        explain(scenario, &outcome, &mut findings);
+    if !options.without_reasons && difference.is_none() {
+        difference = explain(scenario, &outcome, &mut findings, panicked.as_mut()).err();
     }
     let judged = Judged {
         over_time,
@@ -388,17 +387,31 @@ fn too_many_faulty(scenario: &Scenario, outcome: &Outcome) -> Option<TooManyFaul
 
 /// Gives violations their reasons. To say why, everything must be known, timers too; a run that recorded less is run again, which
 /// gives the same events. Of a run that is too long for that only its beginning is known.
-fn explain(scenario: &Scenario, outcome: &Outcome, findings: &mut [Finding]) {
+///
+/// Fails if the repeated run differs from the original, because its events would then explain nothing.
+fn explain(
+    scenario: &Scenario,
+    outcome: &Outcome,
+    findings: &mut [Finding],
+    panicked: Option<&mut Panicked>,
+) -> Result<(), Difference> {
     let has_a_story = |finding: &Finding| explain::last_that_matters(finding).is_some();
-    if !findings.iter().any(has_a_story) {
-        return;
+    if !findings.iter().any(has_a_story) && panicked.is_none() {
+        return Ok(());
     }
+    let from_trace = |trace: &Trace, known, findings: &mut [Finding]| {
+        explain::explain(scenario, (trace, known), &outcome.faults, findings);
+        if let Some(panicked) = panicked {
+            panicked.why = explain::panic(scenario, trace, &outcome.faults);
+        }
+    };
     let recorded = outcome
         .trace
         .as_ref()
         .filter(|trace| scenario.trace == Level::Full && trace.left_out == 0);
     if let Some(trace) = recorded {
-        return explain::explain(scenario, (trace, u64::MAX), &outcome.faults, findings);
+        from_trace(trace, u64::MAX, findings);
+        return Ok(());
     }
     let room = room_for_events(scenario, outcome);
     // What was on its way when the trace ended is not known to be late.
@@ -406,8 +419,12 @@ fn explain(scenario: &Scenario, outcome: &Outcome, findings: &mut [Finding]) {
         true => u64::MAX,
         false => room / 2,
     };
-    if let Some(trace) = first_events(scenario, room) {
-        explain::explain(scenario, (&trace, known), &outcome.faults, findings);
+    let repeated = first_events(scenario, room);
+    if outcome.events < room && repeated.fingerprint != outcome.fingerprint {
+        return Err(difference(outcome, &repeated, false));
+    }
+    if let Some(trace) = &repeated.trace {
+        from_trace(trace, known, findings);
     }
     let without = match outcome.events <= room {
         true => "no event of this run led to it".to_owned(),
@@ -425,6 +442,7 @@ fn explain(scenario: &Scenario, outcome: &Outcome, findings: &mut [Finding]) {
             place: None,
         });
     }
+    Ok(())
 }
 
 /// How many events may be kept to find reasons: they take memory, as the run itself did.
@@ -434,13 +452,20 @@ fn room_for_events(scenario: &Scenario, outcome: &Outcome) -> u64 {
 }
 
 /// All that happened in the first so many events.
-fn first_events(scenario: &Scenario, events: u64) -> Option<Trace> {
+fn first_events(scenario: &Scenario, events: u64) -> Outcome {
     let mut all = cluster(scenario, Latency::AsWritten, keys_of_seed(scenario.seed));
     let limits = &mut all.setup.limits;
     limits.events = limits.events.min(events);
     let mut engine = scenario.protocol.stage(all);
-    record(&mut engine, scenario, (EVERYTHING, None));
-    engine.run().trace
+    let recorded = Some((EVERYTHING, None));
+    simulate(
+        &mut engine,
+        scenario,
+        recorded,
+        None,
+        FigureReader::default(),
+    )
+    .outcome
 }
 
 /// The *steps* of the books: how long the last delivery takes if every message takes one unit of time. If all delays are
@@ -478,25 +503,28 @@ fn again(scenario: &Scenario, recorded: Option<Recorded<'_>>, latency: Latency) 
 fn twice(scenario: &Scenario, level: Option<Recording>, first: &Outcome) -> Option<Difference> {
     let recorded = level.map(|level| (level, None));
     let second = again(scenario, recorded, Latency::AsWritten);
-    if (second.fingerprint, second.events) == (first.fingerprint, first.events) {
-        return None;
-    }
+    let is_same = (second.fingerprint, second.events) == (first.fingerprint, first.events);
+    (!is_same).then(|| difference(first, &second, true))
+}
+
+/// Describes two different runs. Their traces are compared only if they were `recorded_alike`.
+fn difference(first: &Outcome, second: &Outcome, recorded_alike: bool) -> Difference {
     let fingerprints = [first.fingerprint, second.fingerprint];
-    let (Some(a), Some(b)) = (&first.trace, &second.trace) else {
-        return Some(Difference {
+    let (Some(a), Some(b), true) = (&first.trace, &second.trace, recorded_alike) else {
+        return Difference {
             lines: [None, None],
             fingerprints,
-        });
+        };
     };
     let line = |trace: &Trace, record: Option<&Record>| {
         record.map(|record| text::line(trace, record).to_string())
     };
     let same = |(x, y): &(&Record, &Record)| x == y && line(a, Some(x)) == line(b, Some(y));
     let place = a.records.iter().zip(&b.records).take_while(same).count();
-    Some(Difference {
+    Difference {
         lines: [line(a, a.records.get(place)), line(b, b.records.get(place))],
         fingerprints,
-    })
+    }
 }
 
 /// Virtual time as a person says it, in milliseconds: `3.871ms`.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{End, Moment};
+use sim_core::kernel::property::{Disruptions, End, Moment};
 use sim_core::kernel::time::{SimTime, Span};
 use sim_core::sim::{Counters, Ended, FaultCount, MarkCount, Outcome, Repair};
 use sim_core::trace::{Record, TextId, Trace, What};
@@ -61,6 +61,7 @@ pub fn join(
         .collect();
     // In the order of the whole: it keeps causes before what they bring about.
     seen.sort_by_key(|seen| (seen.moment.event, seen.moment.at));
+    add_downtimes(&mut seen);
     let at = parts.iter().map(|part| part.outcome.at).max();
     let at = at.unwrap_or(SimTime::ZERO);
     let repairs = seen
@@ -72,12 +73,18 @@ pub fn join(
         Timing::Asynchronous | Timing::Written { .. } => None,
     };
     let last_repair = repairs.chain(stabilised).max();
+    let mut disruptions = Disruptions::new();
+    for Seen { moment, fact } in &seen {
+        if let SeenFact::Disrupted(until) = fact {
+            disruptions.add(moment.at, *until);
+        }
+    }
     let end = End {
         at,
         complete: matches!(ended, Ended::Quiescent | Ended::Time),
         quiet_since,
         within: Span::ZERO,
-        last_repair: last_repair.unwrap_or(SimTime::ZERO),
+        disruptions,
     };
     let verdicts = scenario.protocol.judge(&watched(scenario), &seen, &end);
     let to_crashed = to_crashed(&trace, &seen);
@@ -128,6 +135,29 @@ pub fn join(
     // A process that was down has counted nothing.
     whole.counters.to_crashed += to_crashed;
     whole
+}
+
+/// Adds a disruption from each crash to the node's recovery.
+///
+/// A real process restarts later than planned, and one that was killed from outside had no plan.
+fn add_downtimes(seen: &mut Vec<Seen>) {
+    let mut recoveries = BTreeMap::new();
+    for index in (0..seen.len()).rev() {
+        let moment = seen[index].moment;
+        match seen[index].fact {
+            SeenFact::Recovered(node) => {
+                recoveries.insert(node, moment.at);
+            }
+            SeenFact::Crashed(node) => {
+                let is_away = index > 0 && seen[index - 1].fact == SeenFact::Away(node);
+                if let Some(until) = recoveries.remove(&node).filter(|_| !is_away) {
+                    let fact = SeenFact::Disrupted(until);
+                    seen.insert(index, Seen { moment, fact });
+                }
+            }
+            _ => (),
+        }
+    }
 }
 
 /// How many messages found their receiver down, or waited there when it crashed: those of which nobody ever heard again.

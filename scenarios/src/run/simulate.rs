@@ -1,14 +1,26 @@
 //! Simulates the cluster of a scenario.
 
 use std::any::Any;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::cell::RefCell;
+use std::panic::{AssertUnwindSafe, PanicHookInfo, catch_unwind};
 
 use sim_core::kernel::property::{Finding, Moment};
 use sim_core::sim::{AnyEngine, CurrentActivity, Outcome};
 
+use super::Reason;
 use super::cluster::{Latency, Recorded, cluster, keys_of_seed, record};
 use super::over_time::FigureReader;
 use crate::format::Scenario;
+
+thread_local! {
+    static PANIC_LOCATION: RefCell<Option<String>> = const { RefCell::new(None) };
+}
+
+/// Records where this thread panicked, for [`Panicked::location`]. Call it from the panic hook.
+pub fn record_panic_location(panic: &PanicHookInfo<'_>) {
+    let location = panic.location();
+    PANIC_LOCATION.set(location.map(|at| format!("{}:{}", at.file(), at.line())));
+}
 
 /// A protocol panicked: it broke an invariant of its own.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,9 +29,24 @@ pub struct Panicked {
     pub at: Moment,
     /// What it said.
     pub message: String,
+    /// The source location as `file:line`, if the panic hook calls [`record_panic_location`].
+    pub location: Option<String>,
+    /// The events that led to the panic, in causal order.
+    pub why: Vec<Reason>,
 }
 
 impl Panicked {
+    /// Returns a panic without a location or an explanation.
+    #[must_use]
+    pub const fn new(at: Moment, message: String) -> Panicked {
+        Panicked {
+            at,
+            message,
+            location: None,
+            why: Vec::new(),
+        }
+    }
+
     /// What `catch_unwind` caught, when the run had come so far.
     #[must_use]
     pub fn caught(cause: &(dyn Any + Send), at: Moment) -> Panicked {
@@ -27,7 +54,10 @@ impl Panicked {
         let message = text
             .or_else(|| cause.downcast_ref::<String>().cloned())
             .unwrap_or_default();
-        Panicked { at, message }
+        Panicked {
+            location: PANIC_LOCATION.take(),
+            ..Panicked::new(at, message)
+        }
     }
 }
 
@@ -92,12 +122,9 @@ fn undeclared(scenario: &Scenario, outcome: &Outcome) -> Option<Panicked> {
     let marks = scenario.protocol.marks();
     let mut left = outcome.marks.iter();
     if let Some((name, mark)) = left.find(|(name, _)| !marks.contains(name)) {
-        return Some(Panicked {
-            at: mark.first,
-            message: format!(
-                "it left the mark `{name}`, which is not among the MARKS of its recipe"
-            ),
-        });
+        let message =
+            format!("it left the mark `{name}`, which is not among the MARKS of its recipe");
+        return Some(Panicked::new(mark.first, message));
     }
     let metrics = scenario.protocol.metrics();
     let measured = outcome
@@ -111,11 +138,10 @@ fn undeclared(scenario: &Scenario, outcome: &Outcome) -> Option<Panicked> {
         .flatten()
         .map(|measure| measure.name)
         .find(|name| metrics.iter().all(|metric| metric.name != *name))?;
-    Some(Panicked {
-        at: Moment {
-            at: outcome.at,
-            event: outcome.events,
-        },
-        message: format!("`{name}` was measured, which is not among the metrics of its observer"),
-    })
+    let at = Moment {
+        at: outcome.at,
+        event: outcome.events,
+    };
+    let message = format!("`{name}` was measured, which is not among the metrics of its observer");
+    Some(Panicked::new(at, message))
 }

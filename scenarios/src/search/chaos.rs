@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use sim_core::kernel::time::Span;
 
 use super::calm::Calm;
-use crate::format::{FaultFamily, Guarantee, Layer, Links, Resilience, Scenario};
+use crate::format::{ChaosSettings, FaultFamily, Guarantee, Layer, Links, Resilience, Scenario};
 use crate::reader::resolved::Ron;
 use crate::run::{Options, Run, run_into};
 
@@ -57,6 +57,18 @@ impl Chaos {
     /// nodes may fail, whatever the protocol claims to bear.
     #[must_use]
     pub fn of(scenario: &Scenario, families: &[FaultFamily], faulty: Option<u32>) -> Chaos {
+        let settings = ChaosSettings {
+            is_explicit: false,
+            families: families.to_vec(),
+            faulty,
+        };
+        Chaos::new(scenario, &settings)
+    }
+
+    /// Prepares fault injection as a scenario's `Chaos(..)` or the command line specifies it.
+    #[must_use]
+    pub fn new(scenario: &Scenario, settings: &ChaosSettings) -> Chaos {
+        let (families, faulty) = (&settings.families, settings.faulty);
         let mut seen = Calm::default();
         let options = Options {
             record_all: true,
@@ -78,6 +90,8 @@ impl Chaos {
         let is_alone = scenario.nodes < 2;
         // Who asks for more than the protocol claims gets it.
         let is_beyond = faulty.is_some();
+        // A protocol that persists state evidently expects restarts, even if it does not declare that.
+        let recovers = scenario.protocol.tolerates_restarts() || counters.writes > 0;
         let why_not = |family: FaultFamily| match family {
             FaultFamily::Crashes | FaultFamily::Traitors if faulty == Some(0) => {
                 Some("`faulty` is 0")
@@ -97,9 +111,9 @@ impl Chaos {
                 Some("the protocol writes nothing to its disk")
             }
             _ if is_beyond => None,
-            FaultFamily::Restarts if counters.writes == 0 => {
-                Some("the protocol writes nothing to its disk")
-            }
+            FaultFamily::Restarts if !recovers && !settings.is_explicit => Some(
+                "the protocol does not declare the crash-recovery model (`--chaos restarts` injects them anyway)",
+            ),
             FaultFamily::Losses | FaultFamily::Partitions if !may_lose => {
                 Some("the links are weaker than the protocol needs")
             }

@@ -25,11 +25,16 @@ impl Failure {
     /// others.
     #[must_use]
     pub fn all(run: &Run) -> Vec<Failure> {
-        if let Some(panicked) = &run.panicked {
-            return vec![Failure::new("panic", &panicked.message)];
-        }
         if run.verdict == Verdict::Nondeterministic {
             return vec![Failure::new("determinism", "")];
+        }
+        if let Some(panicked) = &run.panicked {
+            // One assertion can print many messages, and many `unwrap` calls print the same one.
+            let mut failure = Failure::new("panic", &panicked.message);
+            if let Some(location) = &panicked.location {
+                failure.words = BTreeSet::from([location.clone()]);
+            }
+            return vec![failure];
         }
         let broken = |finding: &&Finding| finding.is_violation() && !finding.meant_to_break;
         let told = |finding: &Finding| match &finding.violation {

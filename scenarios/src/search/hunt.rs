@@ -11,9 +11,10 @@ use super::failure::Failure;
 use super::runs::Runs;
 use super::shrink::Progress;
 use crate::format::Scenario;
+use crate::format::{Expectation, Sentence};
 use crate::pool::in_order;
 use crate::reader::resolved::Ron;
-use crate::run::{Replications, Run, ms};
+use crate::run::{Finding, Replications, Run, ms};
 
 /// A search: a scenario, and what is varied.
 pub struct Hunt<'h> {
@@ -39,6 +40,8 @@ pub struct Tried {
     pub length: u64,
     /// What the run left undecided, if that is something: the sentence, what was seen, and how the run ended.
     pub undecided: Option<String>,
+    /// The goals that this run reached; see [`Hunt::goals`].
+    pub reached: Vec<String>,
     /// The marks that were left.
     pub marks: Vec<&'static str>,
     /// Faults of the scenario that made no difference, and should have: `faults[0]`.
@@ -85,23 +88,64 @@ impl Hunt<'_> {
         senseless
     }
 
+    /// Returns whether the search checks this assertion.
+    ///
+    /// Under injected faults it skips metrics, and properties that the protocol guarantees only in
+    /// fault-free runs, unless they were requested explicitly.
+    #[must_use]
+    pub fn checks(&self, assertion: &Expectation) -> bool {
+        let needs_fault_free_run = match &assertion.sentence {
+            Sentence::Metric { .. } | Sentence::Recovery { .. } => true,
+            Sentence::Always { property } | Sentence::Eventually { property, .. } => self
+                .scenario
+                .protocol
+                .while_calm()
+                .contains(&property.as_str()),
+            Sentence::Sometimes { .. } => false,
+        };
+        let is_skipped = self.chaos.is_some() && needs_fault_free_run;
+        assertion.is_asked() && (!is_skipped || self.asked.contains(&assertion.text))
+    }
+
+    /// Returns the assertions that one run of the search is enough to satisfy: `sometimes`, and
+    /// expected violations.
+    #[must_use]
+    pub fn goals(&self) -> Vec<&str> {
+        let expects_violation = !self.scenario.expect_violation.is_empty();
+        let is_goal = |assertion: &&Expectation| match &assertion.sentence {
+            Sentence::Sometimes { .. } => !expects_violation,
+            Sentence::Always { property } | Sentence::Eventually { property, .. } => {
+                self.scenario.expect_violation.contains(property)
+            }
+            Sentence::Metric { .. } | Sentence::Recovery { .. } => false,
+        };
+        let checked = self.scenario.expect.iter().filter(|it| self.checks(it));
+        checked.filter(is_goal).map(|it| it.text.as_str()).collect()
+    }
+
     fn judge(&self, seed: u64, run: &Run) -> Tried {
         let own = self.scenario.faults.len() - usize::from(self.scenario.chaos().is_some());
-        let mut tried = Tried::of(seed, own, run);
+        let is_checked = |finding: &&Finding| {
+            let mut assertions = self.scenario.expect.iter();
+            self.chaos.is_none()
+                || assertions.any(|it| it.text == finding.sentence && self.checks(it))
+        };
+        let findings: Vec<&Finding> = run.findings.iter().filter(is_checked).collect();
+        let mut tried = Tried::of(seed, own, run, &findings);
         if let Some(chaos) = self.chaos {
-            if !chaos.is_bearable(run) {
-                // These are mistakes however many have failed.
-                let always = |promise: &str| matches!(promise, "panic" | "determinism");
-                tried.failures.retain(|failure| always(&failure.promise));
+            let is_tolerable = chaos.is_bearable(run);
+            if !is_tolerable {
+                tried.undecided =
+                    Some("more nodes were faulty than the protocol tolerates".to_owned());
             }
-            let calm = self.scenario.protocol.while_calm();
-            let is_asked = |promise: &str| {
-                let mut asked = self.asked.iter();
-                asked.any(|text| text == promise || text.split(' ').any(|word| word == promise))
-            };
             tried.failures.retain(|failure| {
-                let promise = failure.promise.as_str();
-                !failure.is_figure && !calm.contains(&promise) || is_asked(promise)
+                let name = failure.promise.as_str();
+                // These are bugs however many nodes are faulty.
+                matches!(name, "panic" | "determinism")
+                    || is_tolerable
+                        && findings
+                            .iter()
+                            .any(|it| it.subject == name || it.sentence == name)
             });
         }
         tried
@@ -132,7 +176,9 @@ impl Hunt<'_> {
 
 impl Tried {
     /// The first faults of the run are the scenario's own, so many.
-    fn of(seed: u64, own: usize, run: &Run) -> Tried {
+    fn of(seed: u64, own: usize, run: &Run, findings: &[&Finding]) -> Tried {
+        let is_goal = |finding: &&&Finding| finding.kind == "sometimes" || finding.meant_to_break;
+        let goals = findings.iter().filter(is_goal);
         let broken = run
             .findings
             .iter()
@@ -147,9 +193,13 @@ impl Tried {
                 .map(|moment| moment.event)
                 .min()
                 .unwrap_or(run.metrics.events),
-            undecided: run
-                .findings
+            reached: goals
+                .filter(|goal| goal.is_fine())
+                .map(|goal| goal.sentence.clone())
+                .collect(),
+            undecided: findings
                 .iter()
+                .filter(|finding| !is_goal(finding))
                 .find(|finding| !finding.is_fine() && !finding.is_violation())
                 .map(|finding| {
                     let (sentence, said, events) =

@@ -14,7 +14,7 @@ use crate::kernel::env::Env;
 use crate::kernel::id::NodeId;
 use crate::kernel::port::Group;
 use crate::kernel::property::{End, Measure, Moment};
-use crate::kernel::time::Span;
+use crate::kernel::time::{SimTime, Span};
 use crate::kernel::wire;
 
 use super::live::Life;
@@ -112,6 +112,8 @@ pub enum PlainFact {
     Crashed(NodeId),
     Recovered(NodeId),
     Failed(NodeId),
+    Omitted(NodeId),
+    Disrupted(SimTime),
     Healed,
 }
 

@@ -289,6 +289,7 @@ impl AnyEngine<'_> {
     pub(super) fn fire(&mut self, fault: u32, event: u64) {
         let moment = self.moment(event);
         self.journal.fault(fault, moment);
+        self.activate(fault, event);
     }
 
     /// Writes an event down, if somebody records. `what` is given a way to the summaries of values.
@@ -334,6 +335,11 @@ impl AnyEngine<'_> {
     pub(super) fn observe(&mut self, event: u64, seen: PlainFact) {
         self.activity.set(Activity::Properties);
         let moment = self.moment(event);
+        if let Some(gst) = self.faults.take_unstable_until() {
+            let at = SimTime::ZERO;
+            self.cluster
+                .observe(Moment { at, event }, PlainFact::Disrupted(gst));
+        }
         if let Some(at) = self.faults.stabilised(moment.at) {
             self.cluster
                 .observe(Moment { at, event }, PlainFact::Healed);

@@ -73,24 +73,23 @@ impl AnyEngine<'_> {
     }
 
     pub(super) fn end_at(&self, at: SimTime, ended: Ended, quiet_since: Option<SimTime>) -> End {
-        let repair = self.faults.last_repair();
-        let last_repair = repair.map_or(SimTime::ZERO, |repair| repair.at);
         let complete = matches!(ended, Ended::Quiescent | Ended::Time);
         End {
             at,
             complete,
             quiet_since: quiet_since.filter(|_| !self.faults.outlasts()),
             within: Span::ZERO,
-            // Trouble may outlast the run.
-            last_repair: last_repair.max(self.faults.ends()),
+            disruptions: self.faults.disruptions().clone(),
         }
     }
 
     /// What had happened when the protocol panicked; the panic itself is the last event.
     pub fn panicked(&mut self) -> Outcome {
         let node = self.step.env.me;
+        // A handler runs right after its event has been numbered.
+        let cause = self.journal.events();
         let event = self.event(EventKind::Panic, node, 0);
-        self.note(event, 0, node, |_| What::Panic);
+        self.note(event, cause, node, |_| What::Panic);
         self.outcome(Ended::Panicked, None)
     }
 

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::kernel::id::NodeId;
 use crate::kernel::port::Port;
-use crate::kernel::property::{End, Finding, Measure, Moment, Property};
+use crate::kernel::property::{Disruptions, End, Finding, Measure, Moment, Property};
 use crate::kernel::time::{SimTime, Span};
 use crate::trace::Trace;
 
@@ -262,7 +262,7 @@ impl Verdict {
     pub fn of<P: Port>(property: &mut dyn Property<P>, end: &End) -> Verdict {
         let finding = property.finish(end);
         let is_owed = end.within > Span::ZERO && end.within < Span::MAX;
-        let is_told = is_owed && end.last_repair > SimTime::ZERO;
+        let is_told = is_owed && end.disruptions != Disruptions::new();
         let held = is_told && matches!(finding, Finding::Held(_));
         Verdict {
             took: held.then(|| shortest(property, end)).flatten(),
@@ -275,11 +275,11 @@ impl Verdict {
 /// The shortest time after the last repair within which the promise would have been kept, above zero; `None` if what took longest was
 /// owed only later.
 fn shortest<P: Port>(property: &dyn Property<P>, end: &End) -> Option<Span> {
-    let holds = |within: u64, last_repair: SimTime| {
+    let holds = |within: u64, earlier: Span| {
         let within = Span::from_micros(within);
         let finding = property.fork().finish(&End {
             within,
-            last_repair,
+            disruptions: end.disruptions.clone().shortened_by(earlier),
             ..end.clone()
         });
         matches!(finding, Finding::Held(_))
@@ -287,15 +287,14 @@ fn shortest<P: Port>(property: &dyn Property<P>, end: &End) -> Option<Span> {
     let (mut low, mut high) = (0, end.within.as_nanos().div_ceil(1_000));
     while low < high {
         let middle = low.midpoint(high);
-        if holds(middle, end.last_repair) {
+        if holds(middle, Span::ZERO) {
             high = middle;
         } else {
             low = middle + 1;
         }
     }
     // If the repair had come a microsecond earlier, would this have taken longer? Then it was the repair that was waited for.
-    let earlier = end.last_repair.as_nanos().saturating_sub(1_000);
-    let is_due_to_repair = high > 0 && !holds(high, SimTime::from_nanos(earlier));
+    let is_due_to_repair = high > 0 && !holds(high, Span::from_micros(1));
     is_due_to_repair.then_some(Span::from_micros(high))
 }
 

@@ -429,6 +429,8 @@ impl<P: Node> Cluster for Programs<'_, P> {
             PlainFact::Crashed(node) => Fact::Crashed(node),
             PlainFact::Recovered(node) => Fact::Recovered(node),
             PlainFact::Failed(node) => Fact::Failed(node),
+            PlainFact::Omitted(node) => Fact::Omitted(node),
+            PlainFact::Disrupted(until) => Fact::Disrupted(until),
             PlainFact::Healed => Fact::Healed,
         };
         self.judge.see(moment, &fact);

@@ -3,11 +3,11 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use scenarios::history::{Model, check};
+use scenarios::history::{Model, Options, check};
 
 fuzz_target!(|text: &str| {
-    for model in [Model::Register, Model::Queue] {
-        if let Err(error) = check(text, model) {
+    for model in [Model::Register, Model::Queue, Model::Mutex, Model::Set] {
+        if let Err(error) = check(text, &Options::new(model)) {
             assert!(
                 (1..=text.lines().count() + 1).contains(&error.line),
                 "{error}"

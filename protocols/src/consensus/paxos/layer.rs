@@ -88,7 +88,10 @@ impl<V: Payload, Q: AtLeast<Perfect>> Protocol for Paxos<V, Q> {
         match event {
             Event::Boot(boot) => self.on_boot(boot, fx),
             Event::Request(Propose(value)) => {
-                if self.stable.decided.is_none() && self.proposal.is_none() {
+                if let Some(decided) = &self.stable.decided {
+                    // See `learn`.
+                    fx.send(Group::Others, Message::Learn(decided.clone()));
+                } else if self.proposal.is_none() {
                     self.proposal = Some(value);
                     self.begin(fx);
                 }
@@ -126,7 +129,7 @@ impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
 
     fn on_message(&mut self, from: NodeId, msg: Message<V>, fx: &mut impl Effects<Self>) {
         if let Message::Learn(value) = msg {
-            return self.learn(value, fx);
+            return self.learn(from, value, fx);
         }
         if let Some(value) = &self.stable.decided {
             // Whoever still tries does not know. Answers to ballots of its own come late, and from those who will be told.
@@ -280,13 +283,18 @@ impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
 
 /// The learner, and the disk.
 impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
-    fn learn(&mut self, value: V, fx: &mut impl Effects<Self>) {
+    fn learn(&mut self, from: NodeId, value: V, fx: &mut impl Effects<Self>) {
         if self.stable.decided.is_some() {
             return;
         }
         self.ballot = None;
         self.write(Write::Decision(value.clone()), fx);
         fx.disarm(Retry);
+        // The sender may crash before all its messages arrive. Termination assumes a correct proposer,
+        // so every proposer makes sure that all nodes learn the decision.
+        if self.proposal.is_some() && from != fx.me() {
+            fx.send(Group::Others, Message::Learn(value.clone()));
+        }
         fx.indicate(Decide(value));
     }
 

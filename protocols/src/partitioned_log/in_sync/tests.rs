@@ -170,6 +170,7 @@ fn commits(offset_acks: Acks) -> Vec<(NodeId, Message)> {
     let leads = Replication::Leads(term(1, 0, LEADER, &[LEADER, FOLLOWER]));
     replication(&mut rig, CONTROLLER, leads);
     let generation = Generation {
+        rewinds: 0,
         incarnation: 1,
         number: 1,
     };

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use super::words::{Word, words};
-use super::{Impossible, Listed, at, is_weight, shown, weight};
+use super::words::{Word, first_words, words};
+use super::{Impossible, Listed, at, edge_weight, is_weight, shown, weight};
 
 /// Maximum number of edges that statements such as `{a b} -- {c d}` may expand to in one file. The expansion is quadratic in the
 /// file size, so it has a lower limit than edges that are listed individually.
@@ -12,8 +12,7 @@ const EXPANDED_EDGES_MAX: usize = 1_000_000;
 
 /// Does the text look like DOT?
 pub(super) fn is_it(text: &str) -> bool {
-    let start: String = text.chars().take(10_000).collect();
-    let words = words(&start);
+    let words = first_words(text, 4);
     let begins = words
         .iter()
         .position(|word| word.is("graph") || word.is("digraph"));
@@ -46,13 +45,29 @@ pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
         } else if word.is("}") {
             depth -= 1;
             if depth == 0 {
-                return Ok(listed);
+                return match words[at_word..].iter().find(|word| !word.is(";")) {
+                    Some(extra) => Err(at(
+                        extra.line,
+                        "text after the end of the graph; a file can hold only one graph",
+                    )),
+                    None => Ok(listed),
+                };
             }
         } else if word.is("subgraph") {
             // Its name, if it has one, is no node.
             at_word += usize::from(words.get(at_word).is_some_and(|next| !next.is("{")));
         } else if word.is("graph") || word.is("node") || word.is("edge") {
-            attributes(&words, &mut at_word)?;
+            let defaults = attributes(&words, &mut at_word)?;
+            if word.is("edge")
+                && defaults
+                    .iter()
+                    .any(|(key, text)| is_weight(key).is_some() && weight(key, text).is_some())
+            {
+                return Err(at(
+                    word.line,
+                    "default edge weights are not supported; write the weight on each edge",
+                ));
+            }
         } else if words.get(at_word).is_some_and(|next| next.is("=")) {
             at_word += 2;
         } else if !(word.is(";") || word.is(",")) {
@@ -71,20 +86,27 @@ fn statement(
     listed: &mut Listed,
     expanded: &mut usize,
 ) -> Result<(), Impossible> {
-    let line = words[*at_word].line;
+    let (start, line) = (*at_word, words[*at_word].line);
     let mut chain = vec![end(words, at_word)?];
     while words
         .get(*at_word)
         .is_some_and(|word| word.is("--") || word.is("->"))
     {
+        if words[*at_word].is("->") != listed.directed {
+            return Err(at(line, "use `--` in a `graph` and `->` in a `digraph`"));
+        }
         *at_word += 1;
         chain.push(end(words, at_word)?);
     }
+    let is_comma = |index: usize| words.get(index).is_some_and(|word| word.is(","));
+    let is_node_list = is_comma(start - 1) || is_comma(*at_word);
+    if chain.len() > 1 && is_node_list {
+        return Err(at(
+            line,
+            "a list of nodes next to an edge is not supported; write `{a b} -- c`, and separate statements with `;`",
+        ));
+    }
     let said = attributes(words, at_word)?;
-    let best = said
-        .iter()
-        .filter_map(|(key, text)| Some((is_weight(key)?, key, text)));
-    let weight = best.min().and_then(|(_, key, text)| weight(key, text));
     match &chain[..] {
         [alone] => {
             for node in alone {
@@ -92,6 +114,7 @@ fn statement(
             }
         }
         chain => {
+            let weight = edge_weight(&said, line)?;
             for ends in chain.windows(2) {
                 let (sources, targets) = (ends[0].len(), ends[1].len());
                 if sources > 1 && targets > 1 {
@@ -119,7 +142,19 @@ fn end(words: &[Word], at_word: &mut usize) -> Result<Vec<String>, Impossible> {
         *at_word += 1;
         word.ok_or_else(|| missing(words.last().map_or(1, |word| word.line)))
     };
-    let first = next()?;
+    let mut first = next()?;
+    if first.is("subgraph") {
+        first = next()?;
+        if !first.is("{") {
+            first = next()?;
+        }
+        if !first.is("{") {
+            return Err(at(
+                first.line,
+                "expected `{` and the nodes of this subgraph",
+            ));
+        }
+    }
     let mut nodes = Vec::new();
     if first.is("{") {
         loop {
@@ -158,6 +193,16 @@ fn name(word: &Word) -> Result<String, Impossible> {
         && !word
             .text
             .starts_with(|c: char| c.is_alphanumeric() || "_-.".contains(c));
+    let is_keyword = ["subgraph", "node", "edge", "graph", "--", "->"]
+        .iter()
+        .any(|keyword| word.is(keyword));
+    if is_keyword {
+        let problem = format!(
+            "`{}`, expected a node; a group at the end of an edge can only list nodes",
+            word.text
+        );
+        return Err(at(word.line, problem));
+    }
     match is_sign {
         true => Err(at(
             word.line,

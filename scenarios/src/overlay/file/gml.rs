@@ -1,7 +1,7 @@
 //! GML, the Graph Modelling Language (Himsolt 1997): `graph [ node [ id 1 ] edge [ source 1 target 2 value 3 ] ]`.
 
 use super::words::{Word, words};
-use super::{Impossible, Listed, at, is_weight, weight};
+use super::{Impossible, Listed, at, edge_weight};
 
 /// Maximum nesting depth of lists inside `graph`. Bounds the parser's recursion.
 const DEPTH_MAX: u32 = 64;
@@ -39,10 +39,7 @@ pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
             let end = |name| {
                 field(name).ok_or_else(|| at(word.line, format!("an edge without `{name}`")))
             };
-            let best = fields
-                .iter()
-                .filter_map(|(key, text)| Some((is_weight(key)?, key, text)));
-            let weight = best.min().and_then(|(_, key, text)| weight(key, text));
+            let weight = edge_weight(&fields, word.line)?;
             listed.edge(&end("source")?, &end("target")?, weight);
         }
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roxmltree::{Document, Node};
 
-use super::{Impossible, Listed, WeightFormat, at, is_weight, shown};
+use super::{Impossible, Listed, WeightFormat, at, is_weight, parse_weight, shown};
 
 /// Maximum number of attributes on one element.
 const ATTRIBUTES_MAX: usize = 256;
@@ -85,7 +85,10 @@ pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
             Some((rank, name, data.text()?, format))
         });
         let best = said.min_by_key(|(rank, name, text, _)| (*rank, *name, *text));
-        let weight = best.and_then(|(.., text, format)| format.parse(text));
+        let weight = best.map_or(Ok(None), |(rank, _, text, format)| {
+            parse_weight(rank, format, text)
+        });
+        let weight = weight.map_err(|problem| at(line(edge), problem))?;
         listed.edge(end("source")?, end("target")?, weight);
     }
     Ok(listed)

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Impossible, Listed, WeightFormat, at, is_weight, shown};
+use super::{Impossible, Listed, WeightFormat, at, is_weight, row, shown};
 
 /// What the ends of an edge are called in the head of a table.
 const FROM: [&str; 8] = [
@@ -27,7 +27,7 @@ struct Columns {
     weight: Option<(usize, WeightFormat)>,
 }
 
-/// Reads a list. A line with one name is a node that may have no edge; `#` begins a comment, as does `%` at the start of a line.
+/// Reads a list. A line with one name is a node that may have no edge; A `#` that starts a word begins a comment, as does `%` at the start of a line.
 pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
     let mut listed = Listed::default();
     let mut columns = Columns {
@@ -39,15 +39,14 @@ pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
         .lines()
         .map(without_comment)
         .find(|line| !line.trim().is_empty());
-    let separator_in = |line: &str| [',', ';', '\t'].into_iter().find(|one| line.contains(*one));
+    let separator_in = |line: &str| row::delimiter(with_attributes(line).0, *b",;\t");
     let separator = first.and_then(separator_in);
-    let mut is_first = true;
+    let (mut is_first, mut width) = (true, None);
     for (line, content) in (1..).zip(text.lines()) {
         let (content, said) = with_attributes(without_comment(content));
-        let cells: Vec<&str> = match separator.or_else(|| separator_in(content)) {
-            Some(separator) => content.split(separator).map(unquoted).collect(),
-            None => content.split_whitespace().map(unquoted).collect(),
-        };
+        let separator = separator.or_else(|| separator_in(content));
+        let cells = row::cells(content, separator).map_err(|problem| at(line, problem))?;
+        let cells: Vec<&str> = cells.iter().map(AsRef::as_ref).collect();
         if cells.iter().all(|cell| cell.is_empty()) {
             continue;
         }
@@ -55,8 +54,23 @@ pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
             && let Some(head) = head(&cells)
             && !mentions_any(text.lines().skip(line as usize), &cells)
         {
-            columns = head;
+            (columns, width) = (head, Some(cells.len()));
             continue;
+        }
+        if cells
+            .iter()
+            .skip(width.unwrap_or(3))
+            .any(|cell| !cell.is_empty())
+        {
+            let problem = match width {
+                Some(_) => {
+                    "this row has more cells than the header; quote names that contain the delimiter"
+                }
+                None => {
+                    "expected two nodes and at most a weight; for more columns add a header such as `source,target,weight,label`"
+                }
+            };
+            return Err(at(line, problem));
         }
         let cell = |place: usize| cells.get(place).copied().filter(|cell| !cell.is_empty());
         match (cell(columns.from), cell(columns.to)) {
@@ -87,10 +101,17 @@ pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
 }
 
 fn without_comment(line: &str) -> &str {
-    match line.starts_with('%') {
-        true => "",
-        false => line.split('#').next().unwrap_or_default(),
+    if line.starts_with('%') {
+        return "";
     }
+    let starts_word = |index: usize| {
+        line[..index]
+            .chars()
+            .next_back()
+            .is_none_or(char::is_whitespace)
+    };
+    let comment = row::unquoted(line).find(|(index, c)| *c == '#' && starts_word(*index));
+    comment.map_or(line, |(index, _)| &line[..index])
 }
 
 /// Returns whether a cell of the first line appears again in `lines`, in which case the first line is an edge and not a header.

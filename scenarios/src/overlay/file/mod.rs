@@ -7,6 +7,7 @@ mod dot;
 mod gml;
 mod graphml;
 mod list;
+pub(crate) mod row;
 mod words;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -294,6 +295,28 @@ impl WeightFormat {
 /// Parses the value of the attribute `name` as a weight.
 fn weight(name: &str, text: &str) -> Option<Weight> {
     WeightFormat::of(name).parse(text)
+}
+
+/// Returns the weight among the attributes of the edge on `line`, or an error if that attribute is not a weight.
+fn edge_weight(attributes: &[(String, String)], line: u32) -> Result<Option<Weight>, Impossible> {
+    let candidates = attributes
+        .iter()
+        .filter_map(|(key, text)| Some((is_weight(key)?, key, text)));
+    candidates.min().map_or(Ok(None), |(rank, key, text)| {
+        parse_weight(rank, WeightFormat::of(key), text).map_err(|problem| at(line, problem))
+    })
+}
+
+/// Parses the attribute with this index in [`WEIGHTS`].
+fn parse_weight(rank: usize, format: WeightFormat, text: &str) -> Result<Option<Weight>, String> {
+    match format.parse(text) {
+        // These two attributes often hold free text.
+        None if !["value", "label"].contains(&WEIGHTS[rank]) => Err(format!(
+            "`{}` is not a valid weight; write a non-negative number, or a duration such as \"12ms\"",
+            shown(text)
+        )),
+        weight => Ok(weight),
+    }
 }
 
 /// Does a column with this name say how long the way there and back takes?

@@ -21,10 +21,15 @@ const SIGNS: [&str; 10] = ["->", "--", "{", "}", "[", "]", "=", ";", ",", ":"];
 
 /// The words of a text, without comments: `// ..`, `/* .. */`, and lines that begin with `#`.
 pub(super) fn words(text: &str) -> Vec<Word> {
+    first_words(text, usize::MAX)
+}
+
+/// Returns the first `count` of the [`words`].
+pub(super) fn first_words(text: &str, count: usize) -> Vec<Word> {
     let mut all = Vec::new();
     let (mut rest, mut line) = (text, 1);
     let mut begins_line = true;
-    while let Some(first) = rest.chars().next() {
+    while let Some(first) = rest.chars().next().filter(|_| all.len() < count) {
         let length = if first == '\n' {
             (line, begins_line) = (line + 1, true);
             rest = &rest[1..];
@@ -35,8 +40,12 @@ pub(super) fn words(text: &str) -> Vec<Word> {
             rest.find('\n').unwrap_or(rest.len())
         } else if rest.starts_with("/*") {
             rest.find("*/").map_or(rest.len(), |end| end + 2)
-        } else if first == '"' {
-            let (text, length) = quoted(rest);
+        } else if first == '"' || first == '<' {
+            let (text, length) = if first == '<' {
+                html(rest)
+            } else {
+                quoted(rest)
+            };
             let quoted = true;
             all.push(Word { text, quoted, line });
             length
@@ -72,6 +81,20 @@ fn quoted(rest: &str) -> (String, usize) {
         }
     }
     (text, rest.len())
+}
+
+/// Returns a DOT HTML string without its outer angle brackets, and its length in bytes.
+fn html(rest: &str) -> (String, usize) {
+    let mut depth = 0_usize;
+    for (index, c) in rest.char_indices() {
+        match c {
+            '<' => depth += 1,
+            '>' if depth == 1 => return (rest[1..index].to_owned(), index + 1),
+            '>' => depth -= 1,
+            _ => (),
+        }
+    }
+    (rest[1..].to_owned(), rest.len())
 }
 
 /// How long a name or a number is. A minus before digits belongs to a number.

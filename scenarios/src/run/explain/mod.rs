@@ -14,6 +14,7 @@ mod silences;
 mod slowest;
 mod votes;
 mod waits;
+mod warnings;
 mod whereabouts;
 mod words;
 
@@ -78,6 +79,16 @@ pub(super) fn explain(
             finding.why = evidence.slowest(since, end, finding.subject == "virtual_time");
         }
     }
+}
+
+/// Returns the causal history of the panic that ends `trace`, or nothing if the trace ends earlier.
+pub(super) fn panic(scenario: &Scenario, trace: &Trace, counts: &[FaultCount]) -> Vec<Reason> {
+    let Some(panic) = trace.records.last().filter(|last| last.what == What::Panic) else {
+        return Vec::new();
+    };
+    let evidence = Evidence::new(scenario, trace, counts);
+    let chain = causes::of(trace, panic.id);
+    Story::new(&evidence, chain, BTreeSet::from([panic.node]), panic.id).tell(&[], &[], None)
 }
 
 /// All that is known of a run.
@@ -300,6 +311,7 @@ impl<'a> Story<'a> {
         told.extend(missed.into_iter().map(|(_, reason)| reason));
         told.extend(impairments);
         told.extend(name.into_iter().flat_map(|name| self.whereabouts(name)));
+        told.extend(self.warnings(name));
         told.sort_by_key(|reason| reason.event);
         told.dedup();
         told.extend(self.silences());

@@ -45,7 +45,7 @@ impl Story<'_> {
 }
 
 /// Does the text have this name in it, and not only the beginning of a longer one?
-fn names(text: &str, name: &str) -> bool {
+pub(super) fn names(text: &str, name: &str) -> bool {
     text.match_indices(name).any(|(at, _)| {
         let rest = &text[at + name.len()..];
         !rest.starts_with(|c: char| c.is_ascii_alphanumeric())

@@ -158,8 +158,8 @@ impl<'a> Planner<'a> {
         let mut at = *first;
         while is_due(at) {
             let next = at.saturating_add(every);
-            // What comes again is never over: else nothing would ever be due.
-            let lasting = match last.is_some() && !is_due(next) {
+            // An endless series must not extend deadlines, or none would ever expire.
+            let lasting = match last.is_some() {
                 true => Lasting::For(long),
                 false => Lasting::Again(long),
             };
@@ -201,9 +201,8 @@ impl<'a> Planner<'a> {
             let long = some(away.sample(draws_now, 1));
             let back = at.saturating_add(long);
             let next = back.saturating_add(some(stays.sample(draws(time + 1), 0)));
-            // What comes again is never over: else nothing would ever be due. The last return before the run ends is a repair.
-            let is_last = until.is_some_and(|until| until <= stop) && next >= end;
-            let lasting = match is_last {
+            // Endless churn must not extend deadlines, or none would ever expire.
+            let lasting = match until.is_some_and(|until| until <= stop) {
                 true => Lasting::For(long),
                 false => Lasting::Again(long),
             };

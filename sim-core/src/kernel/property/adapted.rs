@@ -19,6 +19,8 @@ impl<'a, P: Port> Fact<'a, P> {
             Fact::Recovered(node) => Fact::Recovered(node),
             Fact::Failed(node) => Fact::Failed(node),
             Fact::Excused(node) => Fact::Excused(node),
+            Fact::Omitted(node) => Fact::Omitted(node),
+            Fact::Disrupted(until) => Fact::Disrupted(until),
             Fact::Healed => Fact::Healed,
         })
     }

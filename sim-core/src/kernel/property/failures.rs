@@ -8,7 +8,7 @@ use crate::kernel::port::Port;
 
 /// The faults of processes so far: who is correct, and who is to be believed.
 ///
-/// A process is *correct* if it is up and has never deviated from its algorithm: one that crashed and recovered is correct
+/// A process is *correct* if it is up and has never omitted a message or deviated from its algorithm: one that crashed and recovered is correct
 /// again. At the end of a run the correct ones are those that did not crash for good (Cachin, Guerraoui and Rodrigues,
 /// 2.2). Where that is too generous, [`is_faultless`](FailurePattern::is_faultless) asks for more.
 ///
@@ -35,6 +35,8 @@ struct FailureHistory {
     joined: Option<Moment>,
     /// It deviates, and since when.
     failed: Option<Moment>,
+    /// Its first omission.
+    omitted: Option<Moment>,
     /// Nobody asks it for anything.
     excused: Option<Moment>,
 }
@@ -51,7 +53,9 @@ impl FailurePattern {
     /// Takes note of a fact; true if it changes who is correct.
     pub fn see<P: Port>(&mut self, moment: Moment, fact: &Fact<'_, P>) -> bool {
         match *fact {
-            Fact::Requested(..) | Fact::Indicated(..) | Fact::Healed => return false,
+            Fact::Requested(..) | Fact::Indicated(..) | Fact::Disrupted(_) | Fact::Healed => {
+                return false;
+            }
             Fact::Away(node) => {
                 self.faults.entry(node).or_default().away = true;
                 return false; // It will, with the next fact.
@@ -72,6 +76,10 @@ impl FailurePattern {
             Fact::Failed(node) => {
                 let faults = self.faults.entry(node).or_default();
                 faults.failed.get_or_insert(moment);
+            }
+            Fact::Omitted(node) => {
+                let faults = self.faults.entry(node).or_default();
+                faults.omitted.get_or_insert(moment);
             }
             Fact::Excused(node) => {
                 self.faults.entry(node).or_default().excused = Some(moment);
@@ -101,10 +109,11 @@ impl FailurePattern {
         let FailureHistory {
             down,
             failed,
+            omitted,
             excused,
             ..
         } = self.of(node);
-        down.into_iter().chain(failed).chain(excused).min()
+        [down, failed, omitted, excused].into_iter().flatten().min()
     }
 
     /// Has it deviated from its algorithm? Nothing that it says means anything, and nothing is owed to it.
@@ -119,6 +128,18 @@ impl FailurePattern {
     pub fn is_well(&self, node: NodeId) -> bool {
         let FailureHistory { down, failed, .. } = self.of(node);
         down.or(failed).is_none()
+    }
+
+    /// Returns whether the node has omitted a message.
+    #[must_use]
+    pub fn has_omitted(&self, node: NodeId) -> bool {
+        self.of(node).omitted.is_some()
+    }
+
+    /// Returns when the node last recovered or joined.
+    #[must_use]
+    pub fn recovered(&self, node: NodeId) -> Option<Moment> {
+        self.of(node).recovered
     }
 
     /// Has it ever crashed?

@@ -20,7 +20,7 @@
 //! use sim_core::kernel::id::NodeId;
 //! use sim_core::kernel::port::Port;
 //! use sim_core::kernel::property::{
-//!     End, Fact, FailurePattern, Finding, Moment, Obligations, Property, Violation,
+//!     Disruptions, End, Fact, FailurePattern, Finding, Moment, Obligations, Property, Violation,
 //! };
 //! use sim_core::kernel::time::{SimTime, Span};
 //!
@@ -55,8 +55,9 @@
 //!                 self.answers += 1;
 //!             }
 //!             Fact::Crashed(node) | Fact::Failed(node) | Fact::Excused(node) => self.questions.forgive(node),
-//!             Fact::Recovered(_) | Fact::Healed => self.questions.repair(moment),
-//!             Fact::Away(_) => (),
+//!             Fact::Omitted(node) => self.questions.exempt(node),
+//!             Fact::Disrupted(until) => self.questions.suspend(moment, until),
+//!             Fact::Away(_) | Fact::Recovered(_) | Fact::Healed => (),
 //!         }
 //!         Ok(())
 //!     }
@@ -81,7 +82,7 @@
 //!     complete: true,
 //!     quiet_since: None,
 //!     within: Span::from_millis(100),
-//!     last_repair: SimTime::ZERO,
+//!     disruptions: Disruptions::new(),
 //! };
 //! let what = "node 0 asked 8, which was not answered before the run ended";
 //! assert_eq!(answered.finish(&end), Finding::Pending(what.into()));
@@ -93,6 +94,8 @@
 
 mod adapted;
 mod among;
+mod disruptions;
+mod exemptions;
 mod failures;
 mod most;
 mod obligations;
@@ -108,6 +111,8 @@ use super::time::{SimTime, Span};
 pub use super::time::Moment;
 pub use adapted::Adapted;
 pub use among::Among;
+pub use disruptions::Disruptions;
+pub use exemptions::ReportExemptions;
 pub use failures::FailurePattern;
 pub use most::Most;
 pub use obligations::{Fate, Obligation, Obligations, Settlement};
@@ -126,11 +131,16 @@ pub enum Fact<'a, P: Port> {
     Crashed(NodeId),
     /// `node` is back, or has joined: what it says in this very instant is what its log told it.
     Recovered(NodeId),
-    /// `node` began to deviate from its algorithm, by an omission or as a Byzantine process: it is not correct.
+    /// `node` deviated from its algorithm for the first time: it is Byzantine, and its indications cannot be trusted.
     Failed(NodeId),
+    /// `node` omitted to send or receive a message for the first time (Cachin, Guerraoui and Rodrigues, 2.2.3). It is no
+    /// longer correct, but it still follows its algorithm, so properties about all processes still apply to it.
+    Omitted(NodeId),
     /// The sentence is not about this process: nothing is asked of it, and what it says means nothing. It has done nothing wrong.
     Excused(NodeId),
-    /// A fault that had an end is over, or the global stabilisation time has come: the time of an obligation does not begin before.
+    /// A temporary fault fired, and lasts until this time. Deadlines that have not expired restart then; see [`Disruptions`].
+    Disrupted(SimTime),
+    /// A temporary fault that had fired is over, or the global stabilization time has come.
     Healed,
 }
 
@@ -226,15 +236,15 @@ pub struct End {
     pub quiet_since: Option<SimTime>,
     /// How long an obligation may stay open.
     pub within: Span,
-    /// When the last fault that had an end was over: the time of an obligation does not begin before.
-    pub last_repair: SimTime,
+    /// The periods in which temporary faults were in effect. The last one may outlast the run.
+    pub disruptions: Disruptions,
 }
 
 impl End {
     /// Until when an obligation that arose at `since` had to be discharged.
     #[must_use]
     pub fn deadline(&self, since: SimTime) -> SimTime {
-        since.max(self.last_repair).after(self.within)
+        self.disruptions.deadline(since, self.within)
     }
 
     /// True if nothing can happen any more at `deadline` or before.

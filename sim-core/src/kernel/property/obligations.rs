@@ -1,10 +1,10 @@
 //! Who owes what since when, and what is said of it in the end.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::{End, Finding, Moment, Violation};
+use super::{Disruptions, End, Finding, Moment, Violation};
 use crate::kernel::id::NodeId;
-use crate::kernel::time::SimTime;
+use crate::kernel::time::{SimTime, Span};
 
 /// What has become of an obligation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -122,9 +122,11 @@ pub struct Obligation<N = ()> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Obligations<K, N = ()> {
     open: BTreeMap<K, Obligation<N>>,
+    /// The discharged obligation with the longest undisrupted wait, and when it was discharged.
     slowest: Option<(K, Obligation<N>, SimTime)>,
-    /// The last repair: the time of an obligation does not begin before.
-    repaired: SimTime,
+    longest_wait: Span,
+    disruptions: Disruptions,
+    exempt: BTreeSet<NodeId>,
 }
 
 impl<K, N> Default for Obligations<K, N> {
@@ -140,15 +142,15 @@ impl<K, N> Obligations<K, N> {
         Obligations {
             open: BTreeMap::new(),
             slowest: None,
-            repaired: SimTime::ZERO,
+            longest_wait: Span::ZERO,
+            disruptions: Disruptions::new(),
+            exempt: BTreeSet::new(),
         }
     }
 
-    /// After a repair, a [recovery](super::Fact::Recovered) or a [heal](super::Fact::Healed), the time of all that is open begins
-    /// anew, and what was discharged until then was discharged in time.
-    pub fn repair(&mut self, moment: Moment) {
-        self.repaired = moment.at;
-        self.slowest = None;
+    /// Suspends deadlines from `moment` to `until`. Call this for every [`Fact::Disrupted`](super::Fact::Disrupted).
+    pub fn suspend(&mut self, moment: Moment, until: SimTime) {
+        self.disruptions.add(moment.at, until);
     }
 
     /// How many are open.
@@ -161,8 +163,15 @@ impl<K, N> Obligations<K, N> {
 impl<K: Ord, N> Obligations<K, N> {
     /// An obligation arises. If one of this name is open already, that one stays.
     pub fn owe(&mut self, name: K, since: Moment, node: NodeId, note: N) {
-        let new = Obligation { since, node, note };
-        self.open.entry(name).or_insert(new);
+        if !self.exempt.contains(&node) {
+            let new = Obligation { since, node, note };
+            self.open.entry(name).or_insert(new);
+        }
+    }
+
+    /// Removes a pending obligation without discharging it, so that it can be renamed and keep its deadline.
+    pub fn take(&mut self, name: &K) -> Option<Obligation<N>> {
+        self.open.remove(name)
     }
 
     /// What is owed by this name is done; true if it was open.
@@ -170,11 +179,10 @@ impl<K: Ord, N> Obligations<K, N> {
         let Some((name, done)) = self.open.remove_entry(name) else {
             return false;
         };
-        let wait = |since: Moment, until: SimTime| until.since(since.at.max(self.repaired));
-        let slowest = self.slowest.as_ref();
-        let longest = slowest.map(|(_, known, at)| wait(known.since, *at));
-        if longest.is_none_or(|longest| longest < wait(done.since, moment.at)) {
+        let wait = self.disruptions.longest_wait(done.since.at, moment.at);
+        if self.slowest.is_none() || wait > self.longest_wait {
             self.slowest = Some((name, done, moment.at));
+            self.longest_wait = wait;
         }
         true
     }
@@ -182,6 +190,12 @@ impl<K: Ord, N> Obligations<K, N> {
     /// Nothing that concerns this process is owed any longer: who crashes has forgotten what it asked for.
     pub fn forgive(&mut self, node: NodeId) {
         self.retain(|_, obligation| obligation.node != node);
+    }
+
+    /// Drops the pending and all future obligations of a node that is no longer correct.
+    pub fn exempt(&mut self, node: NodeId) {
+        self.exempt.insert(node);
+        self.forgive(node);
     }
 
     /// What is not to be `kept` is owed no longer.
@@ -232,26 +246,27 @@ impl<K: Ord, N> Obligations<K, N> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::time::Span;
 
     fn at(ms: u64) -> SimTime {
         SimTime::ZERO.after(Span::from_millis(ms))
     }
 
     /// The run is broken off at 30 ms, and 10 ms were granted.
-    const fn end(last_repair: SimTime) -> End {
+    fn end(disruptions: Disruptions) -> End {
         End {
             at: SimTime::ZERO.after(Span::from_millis(30)),
             complete: true,
             quiet_since: None,
             within: Span::from_millis(10),
-            last_repair,
+            disruptions,
         }
     }
 
     #[test]
-    fn time_runs_from_the_obligation_or_the_last_repair() {
-        let fate = |repair, since, done: Option<u64>| end(at(repair)).fate(at(since), done.map(at));
+    fn the_deadline_counts_from_the_obligation_or_the_end_of_a_fault() {
+        let fate = |repair, since, done: Option<u64>| {
+            end(Disruptions::between(at(0), at(repair))).fate(at(since), done.map(at))
+        };
         assert_eq!(fate(0, 5, Some(15)), Fate::Discharged);
         assert_eq!(fate(0, 5, Some(16)), Fate::Late(at(16)));
         assert_eq!(fate(6, 5, Some(16)), Fate::Discharged);
@@ -260,27 +275,28 @@ mod tests {
     }
 
     #[test]
-    fn the_slowest_tells_whether_all_were_in_time_since_the_last_repair() {
-        for repair in [0, 18] {
+    fn only_a_fault_that_fires_before_the_deadline_extends_it() {
+        // The deadline of "b" is at 12 ms. The fault ends at 18 ms.
+        for fires in [12, 13] {
             let mut owed = Obligations::new();
             let moment = |event| Moment {
                 at: at(event),
                 event,
             };
-            for (name, since, done) in [("a", 1, 5), ("b", 2, 17), ("c", 20, 24)] {
-                if since > repair && repair > 0 {
-                    owed.repair(moment(repair));
-                }
+            owed.suspend(moment(fires), at(18));
+            // "c" takes longer than "b", but mostly during the fault.
+            for (name, since, done) in [("a", 1, 5), ("b", 2, 14), ("c", 11, 24)] {
                 owed.owe(name, moment(since), NodeId(0), ());
                 assert!(owed.discharge(&name, moment(done)));
                 assert!(!owed.discharge(&name, moment(done)), "it was done");
             }
             let held = Finding::Held(String::new());
-            let found = owed.settle(&end(at(repair)), "", held.clone(), |name, _, fate| {
+            let end = end(Disruptions::between(at(fires), at(18)));
+            let found = owed.settle(&end, "", held.clone(), |name, _, fate| {
                 fate.told(name, "nothing")
             });
-            let late = Violation::new(moment(2), &[NodeId(0)], "b only at 17.000ms".into());
-            let expected = if repair == 0 {
+            let late = Violation::new(moment(2), &[NodeId(0)], "b only at 14.000ms".into());
+            let expected = if fires == 13 {
                 Finding::Violated(late)
             } else {
                 held

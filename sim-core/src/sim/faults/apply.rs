@@ -1,7 +1,7 @@
 //! What a fault does when it begins, and what is undone when it ends.
 
-use super::Phase;
 use super::fault::{Action, DiskFault, Fault, Lasting, Trigger, newcomers};
+use super::{Dormant, Phase};
 use crate::kernel::id::NodeId;
 use crate::kernel::time::SimTime;
 use crate::sim::cluster::PlainFact;
@@ -15,18 +15,9 @@ use crate::trace::What;
 impl AnyEngine<'_> {
     /// Schedules a phase of a fault. What is planned for after the end would only keep the run waiting.
     pub(super) fn plan(&mut self, phase: Phase, at: SimTime) {
-        if let Phase::End(fault) = phase
-            && !matches!(self.faults.list[fault as usize].lasting, Lasting::Again(_))
-        {
-            self.faults.last_until(at);
-        }
         if at.as_nanos() <= self.limits.at.as_nanos() {
             self.faults.flaps_planned += usize::from(matches!(phase, Phase::Flap(_)));
             self.schedule.push(at, NodeId(0), Due::Fault(phase.row()));
-        } else if let Phase::End(fault) = phase {
-            let action = &self.faults.list[fault as usize].action;
-            let changes_much = matches!(action, Action::Crash { .. } | Action::Cut { .. });
-            self.faults.outlasts |= changes_much;
         }
     }
 
@@ -52,9 +43,9 @@ impl AnyEngine<'_> {
 
     /// A phase of a fault is due; what was due before it was so at `last`.
     pub(crate) fn fault_is_due(&mut self, row: u32, last: SimTime) {
+        let before = self.journal.events();
         match Phase::of(row) {
             Phase::Begin(fault) => {
-                let before = self.journal.events();
                 self.begin_fault(fault, 0);
                 let action = &self.faults.list[fault as usize].action;
                 let stops_or_starts = matches!(
@@ -65,8 +56,27 @@ impl AnyEngine<'_> {
                     self.lull.extend(last, before, self.journal.events());
                 }
             }
-            Phase::End(fault) => self.end_fault(fault),
-            Phase::Flap(fault) => self.flap(fault),
+            Phase::End(fault) => {
+                self.end_fault(fault);
+                if !matches!(
+                    self.faults.list[fault as usize].action,
+                    Action::Crash { .. }
+                ) {
+                    self.extend_lull_if_idle(last, before);
+                }
+            }
+            Phase::Flap(fault) => {
+                self.flap(fault);
+                self.extend_lull_if_idle(last, before);
+            }
+        }
+    }
+
+    /// Keeps the system idle if the only event since event number `before` is a fault's own announcement.
+    fn extend_lull_if_idle(&mut self, last: SimTime, before: u64) {
+        let after = self.journal.events();
+        if after <= before + 1 {
+            self.lull.extend(last, before, after);
         }
     }
 
@@ -92,6 +102,18 @@ impl AnyEngine<'_> {
                 Some(begun.after(span).max(self.schedule.now()))
             }
         };
+        let until = match (&action, lasting) {
+            // A fault that recurs forever never ends, or no deadline would ever expire.
+            (Action::Leave(_), _) | (_, Lasting::Again(_)) => None,
+            (Action::Join(_), _) => Some(self.schedule.now()),
+            _ => end,
+        };
+        if let Some(until) = until {
+            let blocks = matches!(action, Action::Crash { .. } | Action::Cut { .. });
+            self.faults
+                .dormant
+                .insert(number, Dormant { until, blocks });
+        }
         let has_begun = match action {
             Action::Crash { node, disk_lost } => {
                 let has_begun = self.crash(node, number, cause);
@@ -119,7 +141,9 @@ impl AnyEngine<'_> {
                 true
             }
         };
-        if let Some(end) = end.filter(|_| has_begun) {
+        if !has_begun {
+            self.faults.dormant.remove(&number);
+        } else if let Some(end) = end {
             self.plan(Phase::End(row), end);
         }
     }
@@ -154,22 +178,18 @@ impl AnyEngine<'_> {
                     .omissions
                     .add(omission, number);
                 self.impair(node, Impairments::OMITS, number, cause);
-                self.fails(node);
             }
             Action::Turn { node, behaviour } => {
                 self.processes.impaired(node).active |= 1 << behaviour;
                 self.impair(node, Impairments::BYZANTINE, number, cause);
-                self.fails(node);
             }
             Action::Delay { node, by } => {
                 self.processes.impaired(node).late.add(by, number);
                 self.impair(node, Impairments::SENDS_FALSELY, number, cause);
-                self.fails(node);
             }
             Action::Forge { node, sender } => {
                 self.processes.impaired(node).forges.add(sender, number);
                 self.impair(node, Impairments::SENDS_FALSELY, number, cause);
-                self.fails(node);
             }
             Action::Disk { node, flaw } => {
                 let disk = &mut self.processes.impaired(node).disk;
@@ -332,13 +352,42 @@ impl AnyEngine<'_> {
         event
     }
 
-    /// The process deviates from its algorithm from now on: it is not correct.
-    fn fails(&mut self, node: NodeId) {
-        self.observe(self.journal.events(), PlainFact::Failed(node));
+    /// Suspends deadlines if a temporary fault has just fired for the first time since it began.
+    pub(crate) fn activate(&mut self, fault: u32, event: u64) {
+        let dormant = self.faults.dormant.remove(&fault);
+        if let Some(Dormant { until, blocks }) =
+            dormant.filter(|it| it.until >= self.schedule.now())
+        {
+            self.faults.outlasts |= blocks && until.as_nanos() > self.limits.at.as_nanos();
+            self.disrupt(event, until);
+        }
+    }
+
+    /// Suspends deadlines from now to `until`.
+    pub(crate) fn disrupt(&mut self, event: u64, until: SimTime) {
+        self.faults.disruptions.add(self.schedule.now(), until);
+        self.observe(event, PlainFact::Disrupted(until));
+    }
+
+    /// Reports a node's first Byzantine deviation to the properties.
+    pub(crate) fn deviates(&mut self, node: NodeId, event: u64) {
+        if self.faults.byzantine.insert(node) {
+            self.observe(event, PlainFact::Failed(node));
+        }
+    }
+
+    /// Reports a node's first omission to the properties.
+    pub(crate) fn omits(&mut self, node: NodeId, event: u64) {
+        if self.faults.omitting.insert(node) {
+            self.observe(event, PlainFact::Omitted(node));
+        }
     }
 
     /// A fault is over that lasted for a while. One that comes and goes without an end never is: else nothing would ever be due.
     pub(crate) fn repaired(&mut self, event: u64, fault: u32) {
+        if self.journal.faults()[fault as usize].fired == 0 {
+            return;
+        }
         self.faults.repaired_at(self.schedule.now(), fault);
         if !self.faults.comes_again {
             self.observe(event, PlainFact::Healed);

@@ -290,7 +290,7 @@ pub enum Lasting {
     Until(Span),
     /// For so long after it struck.
     For(Span),
-    /// For so long, and then it comes again: its end repairs nothing.
+    /// For this duration, as part of a series that never ends. Its end is not a repair and extends no deadline.
     Again(Span),
 }
 

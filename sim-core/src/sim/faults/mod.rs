@@ -5,10 +5,11 @@ pub(crate) mod fault;
 pub(crate) mod partition;
 mod triggers;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::kernel::canonical::Fold;
 use crate::kernel::id::NodeId;
+use crate::kernel::property::Disruptions;
 use crate::kernel::time::{SimTime, Span};
 
 use crate::sim::outcome::Repair;
@@ -44,6 +45,14 @@ impl Phase {
     }
 }
 
+/// A temporary fault that has begun but has not fired yet.
+#[derive(Clone, Copy, Debug)]
+struct Dormant {
+    until: SimTime,
+    /// Whether it is a crash or a partition, whose end can wake an idle system.
+    blocks: bool,
+}
+
 /// The faults of a run, and what is known of them while it goes on.
 #[derive(Clone, Debug)]
 pub(crate) struct Faults {
@@ -56,8 +65,14 @@ pub(crate) struct Faults {
     flaps_planned: usize,
     /// The end of the last trouble.
     last_repair: Option<Repair>,
-    /// When all trouble will be over that has begun, if it has an end.
-    ends: SimTime,
+    /// Temporary faults that suspend deadlines once they fire, by number.
+    dormant: BTreeMap<u32, Dormant>,
+    disruptions: Disruptions,
+    /// The global stabilization time, until properties have seen the disruption that precedes it.
+    unstable_until: Option<SimTime>,
+    /// Nodes that properties already know to be omission-faulty or Byzantine.
+    omitting: BTreeSet<NodeId>,
+    byzantine: BTreeSet<NodeId>,
     /// A process will come back, or a partition heal, when the run is over: what is quiet may go on then.
     outlasts: bool,
     /// The global stabilisation time, until properties have been told of it.
@@ -86,7 +101,13 @@ impl Faults {
             cuts: Vec::new(),
             flaps_planned: 0,
             last_repair: None,
-            ends: SimTime::ZERO,
+            dormant: BTreeMap::new(),
+            disruptions: stabilises
+                .map(|gst| Disruptions::between(SimTime::ZERO, gst))
+                .unwrap_or_default(),
+            unstable_until: stabilises,
+            omitting: BTreeSet::new(),
+            byzantine: BTreeSet::new(),
             outlasts: false,
             stabilises,
             comes_again: false,
@@ -115,19 +136,19 @@ impl Faults {
         self.last_repair
     }
 
-    /// When all trouble will be over, or was, that has begun and has an end.
-    pub(crate) const fn ends(&self) -> SimTime {
-        self.ends
+    /// Returns the periods in which temporary faults have been in effect so far.
+    pub(crate) const fn disruptions(&self) -> &Disruptions {
+        &self.disruptions
+    }
+
+    /// Returns the global stabilization time, on the first call only.
+    pub(crate) const fn take_unstable_until(&mut self) -> Option<SimTime> {
+        self.unstable_until.take()
     }
 
     /// Will a process come back, or a partition heal, when the run is over?
     pub(crate) const fn outlasts(&self) -> bool {
         self.outlasts
-    }
-
-    /// Some trouble will be over then.
-    pub(crate) fn last_until(&mut self, at: SimTime) {
-        self.ends = self.ends.max(at);
     }
 
     /// The trouble that this fault made is over, unless it comes again.

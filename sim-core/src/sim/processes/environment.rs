@@ -67,6 +67,7 @@ impl AnyEngine<'_> {
             let event = self.event(EventKind::Deviate, node, u64::from(fault));
             self.note(event, cause.event, node, |_| What::Fault(fault));
             self.fire(fault, event);
+            self.deviates(node, event);
         }
     }
 }

@@ -98,6 +98,7 @@ impl AnyEngine<'_> {
             let event = self.event(EventKind::NotReceived, node, msg);
             self.journal.counters_mut().omitted += 1;
             self.fire(fault, event);
+            self.omits(node, event);
             event
         } else {
             self.journal.counters_mut().to_crashed += u64::from(!copy.own);

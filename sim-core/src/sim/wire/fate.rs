@@ -251,7 +251,7 @@ impl AnyEngine<'_> {
             let message = self.wire.in_flight.get(row);
             let event = message.first_event + message.place(to, &network.overlay);
             self.fire(*number, event);
-            self.faults.last_until(departure.after(delay));
+            self.disrupt(event, departure.after(delay));
         }
         let late = self.late(from, row, to);
         if let Some(fault) = cut {
@@ -418,6 +418,9 @@ impl AnyEngine<'_> {
         let (msg, body) = (message.first_message + place, message.body);
         let event = self.event(kind, node, msg);
         self.fire(fault, event);
+        if matches!(kind, EventKind::NotSent) {
+            self.omits(node, event);
+        }
         self.note(event, cause, node, |text| {
             what(msg, text(Value::Message(body)))
         });

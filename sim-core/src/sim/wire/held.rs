@@ -77,7 +77,7 @@ impl AnyEngine<'_> {
             let law = network.law_between(from, to);
             let at = self.arrival(&network, law, copy, self.schedule.now(), delay);
             if is_late {
-                self.faults.last_until(at);
+                self.disrupt(self.journal.events(), at);
             }
             if self.arrives(to, at, row) == 0 {
                 let left = self.wire.in_flight.get(row).left;

@@ -19,6 +19,7 @@ impl AnyEngine<'_> {
         if !self.wire.network.authentic {
             self.fire(fault, event);
         }
+        self.deviates(from, event);
         sender
     }
 
@@ -43,6 +44,7 @@ impl AnyEngine<'_> {
         let message = self.wire.in_flight.get(row);
         let event = message.first_event + message.place(to, &self.wire.network.overlay);
         self.fire(fault, event);
+        self.deviates(from, event);
         by
     }
 }

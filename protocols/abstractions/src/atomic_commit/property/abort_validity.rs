@@ -20,7 +20,10 @@ impl Property<AtomicCommit> for AbortValidity {
     fn see(&mut self, moment: Moment, fact: &Fact<'_, AtomicCommit>) -> Result<(), Violation> {
         self.failures.see(moment, fact);
         match fact {
-            Fact::Requested(_, Propose(Outcome::Abort)) | Fact::Crashed(_) | Fact::Failed(_) => {
+            Fact::Requested(_, Propose(Outcome::Abort))
+            | Fact::Crashed(_)
+            | Fact::Omitted(_)
+            | Fact::Failed(_) => {
                 self.has_reason = true;
             }
             Fact::Indicated(node, Decide(decision)) if !self.failures.has_failed(*node) => {

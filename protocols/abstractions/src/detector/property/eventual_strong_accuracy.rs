@@ -1,10 +1,12 @@
 //! Eventual strong accuracy: in the end no correct process is suspected by any correct process (EPFD2).
 //!
-//! *Eventually … within T* means here: from T after the last repair on. A suspicion that is taken back is no obligation that was
-//! discharged, or a detector that is wrong again and again would pass; what counts is when the last one was in force.
+//! `eventually ... within T` means that a false suspicion may exist only during a temporary fault, or at most T after the start
+//! of the run or the end of such a fault. A suspicion that is revoked still counts, or a detector that is wrong again and
+//! again would pass.
 //!
 //! Who suspected somebody that was no member was not wrong, but has to take it back within T after that has joined.
 
+use alloc::collections::BTreeMap;
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
@@ -19,10 +21,8 @@ use crate::detector::port::{Detector, Opinion};
 #[derive(Clone, Debug)]
 pub struct EventualStrongAccuracy {
     suspicions: Suspicions,
-    /// The last suspicion that was taken back, if both are still correct.
-    last: Option<Lifted>,
-    /// Of the suspicions of those who were no members: the one that was taken back last after they had joined.
-    slowest: Option<Lifted>,
+    /// For each observer and suspect, the revoked suspicion that lasted longest after the system had stabilized.
+    worst: BTreeMap<(NodeId, NodeId), Lifted>,
     lifted: u64,
 }
 
@@ -35,16 +35,8 @@ struct Lifted {
     /// The time to take it back began here.
     from: SimTime,
     until: SimTime,
-}
-
-impl Lifted {
-    const fn took(&self) -> Span {
-        self.until.since(self.from)
-    }
-
-    fn is_of(&self, node: NodeId) -> bool {
-        self.suspect == node || self.observer == node
-    }
+    /// The longest undisrupted time between `from` and `until`.
+    wait: Span,
 }
 
 impl EventualStrongAccuracy {
@@ -53,8 +45,7 @@ impl EventualStrongAccuracy {
     pub const fn new(nodes: u32) -> Self {
         EventualStrongAccuracy {
             suspicions: Suspicions::new(nodes),
-            last: None,
-            slowest: None,
+            worst: BTreeMap::new(),
             lifted: 0,
         }
     }
@@ -68,28 +59,32 @@ impl EventualStrongAccuracy {
             return;
         }
         self.lifted += 1;
-        let joined = failures.joined(suspect).filter(|joined| since < *joined);
+        let from = self.start_of_grace_period(suspect, since);
         let lifted = Lifted {
             suspect,
             observer,
             since,
-            from: joined.map_or(SimTime::ZERO, |joined| joined.at),
+            from,
             until: moment.at,
+            wait: self.suspicions.disruptions.longest_wait(from, moment.at),
         };
-        if joined.is_none() {
-            self.last = Some(lifted);
-        } else if self
-            .slowest
-            .is_none_or(|slowest| slowest.took() <= lifted.took())
-        {
-            self.slowest = Some(lifted);
+        let worst = self.worst.entry((observer, suspect)).or_insert(lifted);
+        if worst.wait <= lifted.wait {
+            *worst = lifted;
         }
     }
 
-    /// Has the time run out in which a suspicion of this process had to be taken back?
-    fn is_over(&self, end: &End, suspect: NodeId) -> bool {
-        let joined = self.suspicions.failures.joined(suspect);
-        end.is_final(joined.map_or(SimTime::ZERO, |joined| joined.at))
+    /// Returns the time from which the deadline counts for a suspicion that began at `since`.
+    fn start_of_grace_period(&self, suspect: NodeId, since: Moment) -> SimTime {
+        // The suspicion was justified while the suspect was down or not a member.
+        let recovered = self.suspicions.failures.recovered(suspect);
+        let stable = self.suspicions.disruptions.stable_since(since.at);
+        recovered.map_or(stable, |recovered| recovered.at.max(stable))
+    }
+
+    /// Returns whether the deadline for revoking a suspicion has expired.
+    fn is_over(&self, end: &End, suspect: NodeId, since: Moment) -> bool {
+        end.is_final(self.start_of_grace_period(suspect, since))
     }
 
     fn violation(since: Moment, observer: NodeId, suspect: NodeId, how: &str) -> Finding {
@@ -101,16 +96,8 @@ impl EventualStrongAccuracy {
 
 impl<G: Guarantee> Property<Detector<G>> for EventualStrongAccuracy {
     fn see(&mut self, moment: Moment, fact: &Fact<'_, Detector<G>>) -> Result<(), Violation> {
-        match *fact {
-            Fact::Indicated(observer, Opinion::Restore(suspect)) => {
-                self.on_restore(moment, observer, *suspect)
-            }
-            // Of who crashes or fails nothing is asked, nor of who suspected it.
-            Fact::Crashed(node) | Fact::Failed(node) | Fact::Excused(node) => {
-                self.last = self.last.filter(|last| !last.is_of(node));
-                self.slowest = self.slowest.filter(|slowest| !slowest.is_of(node));
-            }
-            _ => (),
+        if let Fact::Indicated(observer, Opinion::Restore(suspect)) = *fact {
+            self.on_restore(moment, observer, *suspect);
         }
         self.suspicions.see(moment, fact);
         Ok(())
@@ -118,11 +105,11 @@ impl<G: Guarantee> Property<Detector<G>> for EventualStrongAccuracy {
 
     fn finish(&mut self, end: &End) -> Finding {
         let first = self.suspicions.wrong().min_by_key(|(suspect, _, since)| {
-            let may_still_be_taken_back = !self.is_over(end, *suspect);
+            let may_still_be_taken_back = !self.is_over(end, *suspect, *since);
             (may_still_be_taken_back, *since)
         });
         if let Some((suspect, observer, since)) = first {
-            return match self.is_over(end, suspect) {
+            return match self.is_over(end, suspect, since) {
                 true => Self::violation(since, observer, suspect, "suspects"),
                 false => Finding::Pending(format!(
                     "node {} suspected node {} when the run ended",
@@ -130,8 +117,13 @@ impl<G: Guarantee> Property<Detector<G>> for EventualStrongAccuracy {
                 )),
             };
         }
-        let mut lifted = self.last.into_iter().chain(self.slowest);
-        if let Some(last) = lifted.find(|last| last.until > end.deadline(last.from)) {
+        let is_correct = |node| self.suspicions.failures.is_correct(node);
+        let late = self.worst.values().filter(|lifted| {
+            is_correct(lifted.observer)
+                && is_correct(lifted.suspect)
+                && lifted.until > end.deadline(lifted.from)
+        });
+        if let Some(last) = late.max_by_key(|lifted| lifted.until) {
             let how = format!("until {}ms suspected", last.until);
             return Self::violation(last.since, last.observer, last.suspect, &how);
         }

@@ -56,7 +56,7 @@ const EVENTUAL_STRONG_ACCURACY: About = About {
     name: "eventual_strong_accuracy",
     number: "EPFD2",
     kind: Kind::Liveness,
-    meaning: "From some time after the last repair on, no correct process is suspected by any correct process.",
+    meaning: "Once the system has been free of temporary faults for some time, no correct process is suspected by any correct process.",
 };
 
 /// All properties that can be asked of a detector with the guarantee `G`: those it promises, then those it does not.

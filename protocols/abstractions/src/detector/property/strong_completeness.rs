@@ -10,6 +10,7 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Guarantee;
 use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
 use sim_core::kernel::summary::nodes;
+use sim_core::kernel::time::SimTime;
 
 use super::suspicions::Suspicions;
 use crate::detector::port::Detector;
@@ -29,11 +30,17 @@ impl StrongCompleteness {
         }
     }
 
+    /// Returns the time from which an observer's deadline counts. A restart erases its suspicions.
+    fn start(&self, observer: NodeId, crash: Moment) -> SimTime {
+        let recovered = self.suspicions.failures.recovered(observer);
+        recovered.map_or(crash.at, |recovered| recovered.at.max(crash.at))
+    }
+
     /// Those correct processes that did not suspect `crashed` in time.
     fn tardy(&self, end: &End, crashed: NodeId, since: Moment) -> Vec<NodeId> {
-        let deadline = end.deadline(since.at);
         let tardy = |observer: &NodeId| {
             let suspected = self.suspicions.since(*observer, crashed);
+            let deadline = end.deadline(self.start(*observer, since));
             suspected.is_none_or(|suspected| suspected.at > deadline)
                 && self.suspicions.failures.is_member_since(*observer, since)
         };
@@ -57,7 +64,10 @@ impl<G: Guarantee> Property<Detector<G>> for StrongCompleteness {
                 continue;
             }
             let (who, gone) = (nodes(&tardy), nodes(&[node]));
-            if end.is_final(since.at) {
+            if tardy
+                .iter()
+                .any(|observer| end.is_final(self.start(*observer, since)))
+            {
                 let in_time = match self.suspicions.since(tardy[0], node) {
                     Some(_) => "in time",
                     None => "in the end",

@@ -4,7 +4,7 @@ use alloc::collections::BTreeMap;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Guarantee;
-use sim_core::kernel::property::{Fact, FailurePattern, Moment};
+use sim_core::kernel::property::{Disruptions, Fact, FailurePattern, Moment};
 
 use crate::detector::port::{Detector, Opinion};
 
@@ -15,6 +15,7 @@ pub(super) struct Suspicions {
     /// Suspected process, who suspects it, and since when.
     by_suspect: BTreeMap<NodeId, BTreeMap<NodeId, Moment>>,
     pub(super) failures: FailurePattern,
+    pub(super) disruptions: Disruptions,
 }
 
 impl Suspicions {
@@ -23,6 +24,7 @@ impl Suspicions {
             nodes,
             by_suspect: BTreeMap::new(),
             failures: FailurePattern::new(),
+            disruptions: Disruptions::new(),
         }
     }
 
@@ -37,6 +39,7 @@ impl Suspicions {
             Fact::Indicated(observer, Opinion::Restore(suspect)) => {
                 self.lift(observer, *suspect);
             }
+            Fact::Disrupted(until) => self.disruptions.add(moment.at, until),
             Fact::Crashed(node) => {
                 for observers in self.by_suspect.values_mut() {
                     observers.remove(&node);
@@ -73,7 +76,9 @@ impl Suspicions {
                 observers.iter().map(pair)
             })
             .filter(|(suspect, observer, _)| {
-                self.failures.is_well(*suspect) && self.failures.is_correct(*observer)
+                self.failures.is_well(*suspect)
+                    && !self.failures.has_omitted(*suspect)
+                    && self.failures.is_correct(*observer)
             })
     }
 }

@@ -72,8 +72,9 @@ impl<P: Exclusive> Property<P> for EventualGrant<P> {
                 self.waiting.forgive(node);
                 self.holders.remove(&node);
             }
-            Fact::Recovered(_) | Fact::Healed => self.waiting.repair(moment),
-            Fact::Away(_) => (),
+            Fact::Omitted(node) => self.waiting.exempt(node),
+            Fact::Disrupted(until) => self.waiting.suspend(moment, until),
+            Fact::Recovered(_) | Fact::Healed | Fact::Away(_) => (),
         }
         Ok(())
     }

@@ -66,7 +66,12 @@ impl<P: Exclusive> Property<P> for MutualExclusion<P> {
             | Fact::Excused(node) => {
                 self.holders.remove(&node);
             }
-            Fact::Requested(..) | Fact::Away(_) | Fact::Recovered(_) | Fact::Healed => (),
+            Fact::Requested(..)
+            | Fact::Away(_)
+            | Fact::Recovered(_)
+            | Fact::Omitted(_)
+            | Fact::Disrupted(_)
+            | Fact::Healed => (),
         }
         Ok(())
     }

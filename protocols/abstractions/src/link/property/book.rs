@@ -69,8 +69,7 @@ impl<M: Payload> Book<M> {
         }
     }
 
-    /// Takes note of a fault, and gives the messages that a fact is about. What a liar says, or a process that omits what it should
-    /// do, is not the link's word.
+    /// Takes note of a fault, and gives the messages that a fact is about. Deliveries at a Byzantine node are ignored.
     pub(super) fn steps(
         &mut self,
         moment: Moment,

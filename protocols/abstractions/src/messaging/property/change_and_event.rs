@@ -87,8 +87,14 @@ impl Property<Messaging> for ChangeAndEvent {
                 }
             }
             Fact::Failed(node) | Fact::Excused(node) => self.owed.forgive(node),
-            Fact::Recovered(_) | Fact::Healed => self.owed.repair(moment),
-            Fact::Requested(..) | Fact::Indicated(..) | Fact::Away(_) | Fact::Crashed(_) => (),
+            Fact::Disrupted(until) => self.owed.suspend(moment, until),
+            Fact::Requested(..)
+            | Fact::Indicated(..)
+            | Fact::Omitted(_)
+            | Fact::Recovered(_)
+            | Fact::Healed
+            | Fact::Away(_)
+            | Fact::Crashed(_) => (),
         }
         Ok(())
     }

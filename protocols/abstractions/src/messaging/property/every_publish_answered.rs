@@ -31,8 +31,13 @@ impl Property<Messaging> for EveryPublishAnswered {
             Fact::Crashed(node) | Fact::Failed(node) | Fact::Excused(node) => {
                 self.published.forgive(node);
             }
-            Fact::Recovered(_) | Fact::Healed => self.published.repair(moment),
-            Fact::Requested(..) | Fact::Indicated(..) | Fact::Away(_) => (),
+            Fact::Omitted(node) => self.published.exempt(node),
+            Fact::Disrupted(until) => self.published.suspend(moment, until),
+            Fact::Requested(..)
+            | Fact::Indicated(..)
+            | Fact::Recovered(_)
+            | Fact::Healed
+            | Fact::Away(_) => (),
         }
         Ok(())
     }

@@ -70,8 +70,13 @@ impl Property<Messaging> for EveryRecordReplayed {
                 _ => (),
             },
             Fact::Failed(node) | Fact::Excused(node) => self.owed.forgive(node),
-            Fact::Recovered(_) | Fact::Healed => self.owed.repair(moment),
-            Fact::Away(_) | Fact::Crashed(_) | Fact::Requested(..) => (),
+            Fact::Disrupted(until) => self.owed.suspend(moment, until),
+            Fact::Omitted(_)
+            | Fact::Recovered(_)
+            | Fact::Healed
+            | Fact::Away(_)
+            | Fact::Crashed(_)
+            | Fact::Requested(..) => (),
         }
         Ok(())
     }

@@ -32,8 +32,14 @@ impl Property<Messaging> for EveryReplyReceived {
                 self.requested.discharge(id, moment);
             }
             Fact::Failed(node) | Fact::Excused(node) => self.requested.forgive(node),
-            Fact::Recovered(_) | Fact::Healed => self.requested.repair(moment),
-            Fact::Requested(..) | Fact::Indicated(..) | Fact::Away(_) | Fact::Crashed(_) => (),
+            Fact::Omitted(node) => self.requested.exempt(node),
+            Fact::Disrupted(until) => self.requested.suspend(moment, until),
+            Fact::Requested(..)
+            | Fact::Indicated(..)
+            | Fact::Recovered(_)
+            | Fact::Healed
+            | Fact::Away(_)
+            | Fact::Crashed(_) => (),
         }
         Ok(())
     }

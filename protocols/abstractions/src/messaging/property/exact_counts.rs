@@ -110,9 +110,14 @@ impl Property<Messaging> for ExactCounts {
                 }
                 _ => (),
             },
-            Fact::Recovered(_) | Fact::Healed => self.wrong.repair(moment),
+            Fact::Disrupted(until) => self.wrong.suspend(moment, until),
             Fact::Failed(node) | Fact::Excused(node) => self.wrong.forgive(node),
-            Fact::Requested(..) | Fact::Away(_) | Fact::Crashed(_) => (),
+            Fact::Requested(..)
+            | Fact::Omitted(_)
+            | Fact::Recovered(_)
+            | Fact::Healed
+            | Fact::Away(_)
+            | Fact::Crashed(_) => (),
         }
         Ok(())
     }

@@ -2,7 +2,7 @@
 //!
 //! Owed is what a producer has heard to be accepted, whatever becomes of that producer.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::vec::Vec;
 
@@ -11,7 +11,9 @@ use sim_core::kernel::property::{
 };
 
 use crate::messaging::MessageId;
+use crate::messaging::Producing;
 use crate::messaging::port::{End as Ending, Messaging, Progress};
+use crate::seen::Seen;
 
 /// The checker.
 #[derive(Clone, Debug, Default)]
@@ -23,6 +25,10 @@ pub struct NoLostMessage {
     accepted: Obligations<MessageId>,
     /// The numbers of the queues that messages went to.
     queues: BTreeSet<u8>,
+    /// Copies that a consumer has processed. An inbox silently drops a second arrival in the same queue.
+    processed: Seen<Producing>,
+    /// The queues to which each dead-lettered copy moved.
+    moved: BTreeMap<MessageId, Vec<u8>>,
     done: u64,
 }
 
@@ -46,24 +52,51 @@ impl NoLostMessage {
         if !from.iter().any(moves) {
             return;
         }
-        let (mut was_published, mut was_accepted) = (false, false);
+        if id.producer.queue != 0 {
+            self.moved.insert(id, queues.to_vec());
+        }
+        let mut was_published = false;
+        // Moving to another queue does not restart the deadline.
+        let mut accepted_since = None;
         for queue in from {
             let id = id.in_queue(queue);
             was_published |= self.published.remove(&copy(id));
-            // What stays where it is is owed since it was.
-            was_accepted |= match queues.contains(&queue) {
-                true => self.accepted.note(&id).is_some(),
-                false => self.accepted.discharge(&id, moment),
-            };
+            let since = self.accepted.take(&id).map(|pending| pending.since);
+            accepted_since = accepted_since.into_iter().chain(since).min();
         }
+        let mut is_pending = false;
         for queue in queues {
             let id = id.in_queue(*queue);
-            if was_accepted {
-                self.accepted.owe(id, moment, id.producer.node, ());
+            if self.processed.contains_from(id.producer, id.number) {
+                continue;
+            }
+            is_pending = true;
+            if let Some(since) = accepted_since {
+                self.accepted.owe(id, since, id.producer.node, ());
             } else if was_published {
                 self.published.insert(copy(id));
             }
         }
+        // The message has reached its end, which may have been too late.
+        if let Some(since) = accepted_since.filter(|_| !is_pending) {
+            self.accepted.owe(id, since, id.producer.node, ());
+            self.accepted.discharge(&id, moment);
+        }
+    }
+
+    /// Marks a copy as done, and returns whether it was pending.
+    ///
+    /// After a failover, the deposed broker may report moving a copy that the new broker still
+    /// delivers from its original queue. The copies that it moved to are then done too.
+    fn complete(&mut self, id: MessageId, moment: Moment) -> bool {
+        if self.published.remove(&copy(id)) | self.accepted.discharge(&id, moment) {
+            return true;
+        }
+        let mut was_pending = false;
+        for queue in self.moved.remove(&id).unwrap_or_default() {
+            was_pending |= self.complete(id.in_queue(queue), moment);
+        }
+        was_pending
     }
 
     /// Takes out all copies of a message that was published.
@@ -113,9 +146,10 @@ impl Property<Messaging> for NoLostMessage {
                 Progress::Processed { id, .. }
                 | Progress::Read { id, .. }
                 | Progress::Ended { id, .. } => {
-                    let is_done =
-                        self.published.remove(&copy(*id)) | self.accepted.discharge(id, moment);
-                    self.done += u64::from(is_done);
+                    self.done += u64::from(self.complete(*id, moment));
+                    if !matches!(said, Progress::Ended { .. }) {
+                        self.processed.insert_from(id.producer, id.number);
+                    }
                 }
                 Progress::Replayed(_)
                 | Progress::Announced(_)
@@ -130,9 +164,14 @@ impl Property<Messaging> for NoLostMessage {
                 self.published.retain(|(id, _)| id.producer.node != node);
                 self.accepted.forgive(node);
             }
-            Fact::Recovered(_) | Fact::Healed => self.accepted.repair(moment),
+            Fact::Disrupted(until) => self.accepted.suspend(moment, until),
             // Who crashes may publish in its next life what is in its outbox.
-            Fact::Away(_) | Fact::Crashed(_) | Fact::Requested(..) => (),
+            Fact::Omitted(_)
+            | Fact::Recovered(_)
+            | Fact::Healed
+            | Fact::Away(_)
+            | Fact::Crashed(_)
+            | Fact::Requested(..) => (),
         }
         Ok(())
     }

@@ -83,7 +83,7 @@ impl<P: Payload> CastQueues<P> {
     /// `node` delivers a message: which cast is it? Deliveries that come early are not counted.
     pub(super) fn deliver(&mut self, node: NodeId, origin: NodeId, payload: &P) -> Position<P> {
         let queue = self.queues.get_mut(&origin);
-        let Some(queue) = queue.filter(|_| self.failures.is_faultless(node)) else {
+        let Some(queue) = queue.filter(|_| is_checked(&self.failures, node)) else {
             return Position::Nowhere;
         };
         let place = queue.place(node, payload);
@@ -151,7 +151,7 @@ impl<P: Payload> CastQueue<P> {
 
     /// Forgets the casts that all correct processes have delivered.
     fn settle(&mut self, failures: &FailurePattern) {
-        let judged = |(_, node): &(_, NodeId)| failures.is_faultless(*node);
+        let judged = |(_, node): &(_, NodeId)| is_checked(failures, *node);
         let judged = || self.delivered.iter().zip((0..).map(NodeId)).filter(judged);
         let settled = judged().map(|(delivered, _)| *delivered).min();
         let settled = settled.unwrap_or(self.settled);
@@ -162,6 +162,11 @@ impl<P: Payload> CastQueue<P> {
         self.open.drain(..more);
         self.settled = settled;
     }
+}
+
+/// Returns whether a node's delivery order is checked. Omitting messages does not excuse reordering.
+fn is_checked(failures: &FailurePattern, node: NodeId) -> bool {
+    failures.is_well(node) && casts_count(failures, node)
 }
 
 /// Do others have to deliver its casts in their order? That of a process that recovers begins anew, and that of a liar means

@@ -3,7 +3,7 @@
 use alloc::string::String;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property};
+use sim_core::kernel::property::{Disruptions, End, Fact, Finding, Moment, Property};
 use sim_core::kernel::time::{SimTime, Span};
 
 use crate::multicast::port::{Cast, Deliver};
@@ -46,7 +46,7 @@ impl<T: Property<Port>> Harness<T> {
             complete: true,
             quiet_since: Some(self.at),
             within: Span::from_secs(1),
-            last_repair: SimTime::ZERO,
+            disruptions: Disruptions::new(),
         })
     }
 

@@ -118,8 +118,12 @@ impl Property<PubSub> for EverySubscriberNotified {
                 self.owed.forgive(node);
                 self.subscriptions.remove(&node);
             }
-            Fact::Recovered(_) | Fact::Healed => self.owed.repair(moment),
-            Fact::Requested(..) | Fact::Away(_) => (),
+            Fact::Disrupted(until) => self.owed.suspend(moment, until),
+            Fact::Requested(..)
+            | Fact::Omitted(_)
+            | Fact::Recovered(_)
+            | Fact::Healed
+            | Fact::Away(_) => (),
         }
         Ok(())
     }

@@ -10,10 +10,9 @@ use alloc::vec::Vec;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{
-    End, Fact, FailurePattern, Fate, Finding, Moment, Property, Violation,
-};
+use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
 use sim_core::kernel::summary::nodes;
+use sim_core::kernel::time::SimTime;
 
 use super::shown;
 use crate::register::port::{Operation, Register, Reply};
@@ -58,10 +57,17 @@ impl<V: Payload> Convergence<V> {
         camps
     }
 
-    /// The last change of one of them.
-    fn last_change(&self) -> Option<(Moment, NodeId)> {
+    /// Returns the time from which a node's deadline counts. A restart erases its content.
+    fn start(&self, node: NodeId, write: Moment) -> SimTime {
+        let recovered = self.failures.recovered(node);
+        recovered.map_or(write.at, |recovered| recovered.at.max(write.at))
+    }
+
+    /// Returns the last change that a node made after its deadline.
+    fn late_change(&self, end: &End, write: Moment) -> Option<(Moment, NodeId)> {
         self.bound()
             .filter_map(|node| Some((self.contents.get(&node)?.1, node)))
+            .filter(|(changed, node)| changed.at > end.deadline(self.start(*node, write)))
             .max()
     }
 }
@@ -90,13 +96,8 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Convergence<V> {
         };
         let content = shown(content);
         let Some((different, by)) = others.first() else {
-            let last = self.last_change();
-            let fate = end.fate(
-                since.at,
-                Some(last.map_or(since.at, |(moment, _)| moment.at)),
-            );
-            return match (fate, last) {
-                (Fate::Late(at), Some((_, node))) => {
+            return match self.late_change(end, since) {
+                Some((Moment { at, .. }, node)) => {
                     let what = format!("node {} showed {content} only at {at}ms", node.0);
                     Finding::Violated(Violation::new(since, &[node], what))
                 }
@@ -109,7 +110,10 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Convergence<V> {
             nodes(by),
             shown(different)
         );
-        if !end.is_final(since.at) {
+        if !self
+            .bound()
+            .all(|node| end.is_final(self.start(node, since)))
+        {
             return Finding::Pending(format!("{what} when the run ended"));
         }
         let nodes: Vec<_> = others.iter().flat_map(|(_, camp)| camp).copied().collect();

@@ -48,7 +48,8 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Termination<V> {
             (Fact::Crashed(node) | Fact::Failed(node) | Fact::Excused(node), _) => {
                 self.open.forgive(*node);
             }
-            (Fact::Recovered(_) | Fact::Healed, _) => self.open.repair(moment),
+            (Fact::Omitted(node), _) => self.open.exempt(*node),
+            (Fact::Disrupted(until), _) => self.open.suspend(moment, *until),
             _ => (),
         }
         Ok(())

@@ -4,7 +4,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{End, Fact, Finding, Moment};
+use sim_core::kernel::property::{Disruptions, End, Fact, Finding, Moment};
 use sim_core::kernel::time::{SimTime, Span};
 
 use super::{Promises, checker};
@@ -56,7 +56,7 @@ fn broken(steps: &[Step]) -> Vec<&'static str> {
             complete: true,
             quiet_since: Some(SimTime::ZERO),
             within: Span::from_secs(1),
-            last_repair: SimTime::ZERO,
+            disruptions: Disruptions::new(),
         };
         if !holds || matches!(property.finish(&end), Finding::Violated(_)) {
             broken.push(name);

@@ -26,7 +26,7 @@ pub const ASKABLE: &[About] = &[
         name: "log_agreement",
         number: "",
         kind: Kind::Safety,
-        meaning: "No two processes say different commands at one index, in whichever of their lives.",
+        meaning: "No two processes commit different commands at one index, and none skips a command that another commits, in any incarnation.",
     },
     About {
         name: "log_order",

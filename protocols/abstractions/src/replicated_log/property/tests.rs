@@ -5,7 +5,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property};
+use sim_core::kernel::property::{Disruptions, End, Fact, Finding, Moment, Property};
 use sim_core::kernel::time::{SimTime, Span};
 
 use super::{ASKABLE, checker};
@@ -66,7 +66,7 @@ fn broken(steps: &[Step]) -> Vec<&'static str> {
             complete: true,
             quiet_since: Some(SimTime::ZERO),
             within: Span::from_secs(1),
-            last_repair: SimTime::ZERO,
+            disruptions: Disruptions::new(),
         };
         if !holds || matches!(property.finish(&end), Finding::Violated(_)) {
             broken.push(about.name);
@@ -96,4 +96,49 @@ fn each_checker_objects_to_its_own_mistake() {
     assert_eq!(broken(&two), ["single_leader"]);
     let lost = [Asked(0, 'a'), Asked(1, 'b'), Crashed(1), Said(0, 1, 'c')];
     assert_eq!(broken(&lost), ["no_lost_command"]);
+}
+
+#[test]
+fn a_replica_cannot_skip_a_committed_command() {
+    let skips_known = [Said(0, 1, 'a'), Said(0, 2, 'b'), Said(1, 2, 'b')];
+    assert_eq!(broken(&skips_known), ["log_agreement"]);
+    let skips_first = [
+        Said(1, 1, 'a'),
+        Said(1, 3, 'c'),
+        Said(0, 1, 'a'),
+        Said(0, 2, 'b'),
+    ];
+    assert_eq!(broken(&skips_first), ["log_agreement"]);
+    let skips_after_restart = [
+        Said(0, 1, 'a'),
+        Said(0, 2, 'b'),
+        Crashed(0),
+        Said(0, 2, 'b'),
+    ];
+    assert_eq!(broken(&skips_after_restart), ["log_agreement"]);
+    let no_command_at_2 = [
+        Said(0, 1, 'a'),
+        Said(0, 3, 'b'),
+        Said(1, 1, 'a'),
+        Said(1, 3, 'b'),
+    ];
+    assert_eq!(broken(&no_command_at_2), [""; 0]);
+}
+
+#[test]
+fn equal_commands_each_need_an_index() {
+    let one_index = [
+        Asked(0, 'a'),
+        Asked(1, 'a'),
+        Said(0, 1, 'a'),
+        Said(1, 1, 'a'),
+    ];
+    assert_eq!(broken(&one_index), ["no_lost_command"]);
+    let two_indexes = [
+        Asked(0, 'a'),
+        Asked(1, 'a'),
+        Said(0, 1, 'a'),
+        Said(0, 2, 'a'),
+    ];
+    assert_eq!(broken(&two_indexes), [""; 0]);
 }

@@ -87,7 +87,8 @@ impl<S: Service> Property<Rpc<S>> for EveryCallAnswered<S> {
             Some(Observation::Crashed(node) | Observation::Failed(node)) => {
                 self.waiting.forgive(node);
             }
-            Some(Observation::Repaired) => self.waiting.repair(moment),
+            Some(Observation::Omitted(node)) => self.waiting.exempt(node),
+            Some(Observation::Disrupted(until)) => self.waiting.suspend(moment, until),
             Some(Observation::Executed { .. }) | None => (),
         }
         Ok(())

@@ -104,8 +104,11 @@ impl<S: Service> ExactlyOnceEffect<S> {
                 .calls
                 .retain(|_, call| call.node != *node || call.note.succeeded),
             Observation::Failed(node) => self.calls.forgive(*node),
-            Observation::Repaired => self.calls.repair(moment),
-            Observation::Requested(..) | Observation::Begun { .. } | Observation::Ended { .. } => {}
+            Observation::Disrupted(until) => self.calls.suspend(moment, *until),
+            Observation::Omitted(_)
+            | Observation::Requested(..)
+            | Observation::Begun { .. }
+            | Observation::Ended { .. } => {}
         }
         Ok(())
     }
@@ -122,6 +125,9 @@ impl<S: Service> Property<Rpc<S>> for ExactlyOnceEffect<S> {
 
     fn finish(&mut self, end: &End) -> Finding {
         let held = Finding::held(self.had, "effect");
+        let failures = &self.observer.failures;
+        self.calls
+            .retain(|_, call| call.note.succeeded || !failures.has_omitted(call.node));
         self.calls.settle(end, "call", held, |key, call, fate| {
             let Owed { request, succeeded } = &call.note;
             let did = match succeeded {

@@ -8,7 +8,7 @@ use core::marker::PhantomData;
 
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{Disruptions, End, Fact, Finding, Moment, Property, Violation};
 use sim_core::kernel::time::{SimTime, Span};
 
 use super::{ASKABLE, checker};
@@ -21,7 +21,7 @@ pub(super) struct Harness<T, S: Service = Counter> {
     now: Moment,
     /// How many calls each client has made.
     made: BTreeMap<NodeId, u32>,
-    last_repair: SimTime,
+    disruptions: Disruptions,
     service: PhantomData<fn() -> S>,
 }
 
@@ -117,7 +117,7 @@ impl<T: Property<Rpc<S>>, S: Service> Harness<T, S> {
                 event: 0,
             },
             made: BTreeMap::new(),
-            last_repair: SimTime::ZERO,
+            disruptions: Disruptions::new(),
             service: PhantomData,
         }
     }
@@ -130,8 +130,8 @@ impl<T: Property<Rpc<S>>, S: Service> Harness<T, S> {
     /// Shows it a fact; what it objects to.
     pub(super) fn fact(&mut self, fact: &Fact<'_, Rpc<S>>) -> Result<(), String> {
         self.now.event += 1;
-        if matches!(fact, Fact::Recovered(_) | Fact::Healed) {
-            self.last_repair = self.now.at;
+        if let Fact::Disrupted(until) = fact {
+            self.disruptions.add(self.now.at, *until);
         }
         let seen = self.checker.see(self.now, fact);
         seen.map_err(|violation| violation.what)
@@ -149,13 +149,13 @@ impl<T: Property<Rpc<S>>, S: Service> Harness<T, S> {
         self.checker.finish(&end)
     }
 
-    const fn end(&self, quiet: bool) -> End {
+    fn end(&self, quiet: bool) -> End {
         End {
             at: self.now.at,
             complete: true,
             quiet_since: if quiet { Some(self.now.at) } else { None },
             within: Span::from_secs(1),
-            last_repair: self.last_repair,
+            disruptions: self.disruptions.clone(),
         }
     }
 

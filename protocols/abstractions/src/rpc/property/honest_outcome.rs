@@ -161,7 +161,10 @@ impl<S: Service> Property<Rpc<S>> for HonestOutcome<S> {
             Some(Observation::Crashed(node) | Observation::Failed(node)) => {
                 self.open.retain(|key, _| key.client != node);
             }
-            Some(Observation::Requested(..) | Observation::Repaired) | None => (),
+            Some(
+                Observation::Requested(..) | Observation::Omitted(_) | Observation::Disrupted(_),
+            )
+            | None => (),
         }
         Ok(())
     }

@@ -4,6 +4,7 @@
 //! since the call began. Checkers ignore what failed clients say, and blame nobody for what failed servers say.
 
 mod at_most_once_effect;
+mod availability;
 mod call_set;
 mod deadline_respected;
 mod effort;
@@ -25,6 +26,7 @@ use sim_core::kernel::property::{About, Kind, Property};
 use super::port::Rpc;
 use super::service::Service;
 pub use at_most_once_effect::AtMostOnceEffect;
+pub use availability::Availability;
 pub use deadline_respected::DeadlineRespected;
 pub use effort::Effort;
 pub use every_call_answered::EveryCallAnswered;
@@ -33,6 +35,7 @@ pub use honest_outcome::HonestOutcome;
 pub use latency::Latency;
 pub use linearizability::{
     Linearizability, Operation, Response, STEPS, STEPS_PER_CALL, Unexplained, Verdict, judge,
+    judge_within,
 };
 pub use no_lost_call::NoLostCall;
 pub use single_writer::SingleWriter;

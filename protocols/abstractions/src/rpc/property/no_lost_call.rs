@@ -55,7 +55,8 @@ impl<S: Service> Property<Rpc<S>> for NoLostCall<S> {
             Some(Observation::Crashed(node) | Observation::Failed(node)) => {
                 self.calls.forgive(node);
             }
-            Some(Observation::Repaired) => self.calls.repair(moment),
+            Some(Observation::Omitted(node)) => self.calls.exempt(node),
+            Some(Observation::Disrupted(until)) => self.calls.suspend(moment, until),
             Some(Observation::Requested(..) | Observation::Ended { .. }) | None => (),
         }
         Ok(())
@@ -73,6 +74,8 @@ impl<S: Service> Property<Rpc<S>> for NoLostCall<S> {
 
 #[cfg(test)]
 mod tests {
+    use sim_core::kernel::time::SimTime;
+
     use sim_core::kernel::id::NodeId;
 
     use super::super::harness::{Harness, panel};
@@ -113,17 +116,16 @@ mod tests {
     }
 
     #[test]
-    fn too_late_is_lost_unless_something_was_repaired() {
-        for repaired in [false, true] {
+    fn a_late_call_is_lost_unless_a_fault_fired_before_the_deadline() {
+        for (fires_after, holds) in [(500, true), (1_001, false)] {
             let mut harness = harness();
             let call = harness.begin(0, Add(1));
-            harness.wait(1_001);
+            harness.wait(fires_after);
+            let until = SimTime::from_nanos(1_500_000_000);
+            harness.fact(&Fact::Disrupted(until)).unwrap();
+            harness.wait(2_000 - fires_after);
             harness.execute(2, call, Add(1), Is(1), Some(1));
-            if repaired {
-                harness.fact(&Fact::Healed).unwrap();
-            }
-            let held = matches!(harness.finish(), Finding::Held(_));
-            assert_eq!(held, repaired);
+            assert_eq!(matches!(harness.finish(), Finding::Held(_)), holds);
         }
     }
 

@@ -11,7 +11,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{Fact, FailurePattern, Moment};
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::{SimTime, Span};
 
 use crate::rpc::port::{Call, EffectNumber, Executed, Key, Outcome, Progress, Rpc};
 use crate::rpc::service::Service;
@@ -62,8 +62,10 @@ pub(super) enum Observation<'a, S: Service> {
     Crashed(NodeId),
     /// A process began to deviate.
     Failed(NodeId),
-    /// A partition healed, or a process went on.
-    Repaired,
+    /// A node omitted a message.
+    Omitted(NodeId),
+    /// A temporary fault fired, and lasts until this time.
+    Disrupted(SimTime),
 }
 
 /// What a report of an effect means, compared with earlier reports of the same server.
@@ -109,8 +111,9 @@ impl Observer {
             },
             Fact::Crashed(node) => Observation::Crashed(node),
             Fact::Failed(node) | Fact::Excused(node) => Observation::Failed(node),
-            Fact::Recovered(_) | Fact::Healed => Observation::Repaired,
-            Fact::Away(_) => return None,
+            Fact::Omitted(node) => Observation::Omitted(node),
+            Fact::Disrupted(until) => Observation::Disrupted(until),
+            Fact::Away(_) | Fact::Recovered(_) | Fact::Healed => return None,
         })
     }
 

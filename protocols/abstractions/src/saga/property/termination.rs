@@ -28,8 +28,14 @@ impl Property<Sagas> for Termination {
                 self.ended += u64::from(self.open.discharge(saga, moment));
             }
             Fact::Failed(node) | Fact::Excused(node) => self.open.forgive(node),
-            Fact::Recovered(_) | Fact::Healed => self.open.repair(moment),
-            Fact::Requested(..) | Fact::Indicated(..) | Fact::Away(_) | Fact::Crashed(_) => (),
+            Fact::Omitted(node) => self.open.exempt(node),
+            Fact::Disrupted(until) => self.open.suspend(moment, until),
+            Fact::Requested(..)
+            | Fact::Indicated(..)
+            | Fact::Recovered(_)
+            | Fact::Healed
+            | Fact::Away(_)
+            | Fact::Crashed(_) => (),
         }
         Ok(())
     }

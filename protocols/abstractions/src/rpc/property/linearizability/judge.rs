@@ -45,7 +45,23 @@ pub struct Unexplained<R> {
 /// Judges a history that begins with the default state, in so many steps. Operations are in the order of their beginnings.
 #[must_use]
 pub fn judge<S: Service>(history: &[Operation<S>], steps: u64) -> Verdict<S::Reply> {
-    Start::new().judge(history, &mut Steps::new(steps))
+    judge_within(history, steps, u64::MAX)
+}
+
+/// Checks a history like [`judge`], but returns [`Verdict::Undecided`] rather than retain more than about `memory` bytes.
+#[must_use]
+pub fn judge_within<S: Service>(
+    history: &[Operation<S>],
+    steps: u64,
+    memory: u64,
+) -> Verdict<S::Reply> {
+    Start::new().judge(
+        history,
+        &mut Steps {
+            memory,
+            ..Steps::new(steps)
+        },
+    )
 }
 
 /// How a history may begin.

@@ -30,7 +30,7 @@ use judge::Start;
 use search::Steps;
 
 pub use history::{Operation, Response};
-pub use judge::{Unexplained, Verdict, judge};
+pub use judge::{Unexplained, Verdict, judge, judge_within};
 
 /// So many steps may be taken in all to find an order of the calls …
 pub const STEPS: u64 = 2_000_000;

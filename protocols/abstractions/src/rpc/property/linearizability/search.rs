@@ -29,7 +29,7 @@ use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use sim_core::kernel::canonical::digest;
+use sim_core::kernel::canonical::{Digest, digest};
 use sim_core::kernel::time::LocalTime;
 
 use super::history::History;
@@ -37,6 +37,9 @@ use crate::rpc::service::Service;
 
 /// How many ways to a configuration are remembered that used different pending operations. To forget one costs only time.
 const REMEMBERED: usize = 16;
+
+/// Estimated bytes for a memoized configuration or a level of the path, excluding its state.
+const CONFIGURATION_BYTES: u64 = 384;
 
 /// A state that an object may be in, and how many pending operations of each group have led to it.
 #[derive(Clone, Debug)]
@@ -70,11 +73,17 @@ pub(super) enum SearchResult<S: Service> {
 pub(super) struct Steps {
     pub(super) left: u64,
     pub(super) taken: u64,
+    /// Estimated bytes that one search may retain.
+    pub(super) memory: u64,
 }
 
 impl Steps {
     pub(super) const fn new(left: u64) -> Self {
-        Steps { left, taken: 0 }
+        Steps {
+            left,
+            taken: 0,
+            memory: u64::MAX,
+        }
     }
 
     const fn take(&mut self) -> bool {
@@ -88,7 +97,10 @@ impl Steps {
 
     /// Does something with at most so many of the steps.
     pub(super) fn up_to<T>(&mut self, most: u64, work: impl FnOnce(&mut Steps) -> T) -> T {
-        let mut some = Steps::new(self.left.min(most));
+        let mut some = Steps {
+            memory: self.memory,
+            ..Steps::new(self.left.min(most))
+        };
         let done = work(&mut some);
         self.left -= some.taken;
         self.taken += some.taken;
@@ -279,7 +291,9 @@ impl<'a, S: Service> Search<'a, S> {
             }
             return true;
         };
-        if !steps.take() {
+        let configurations = self.seen.len() + self.path.len();
+        let bytes = self.states.bytes + configurations as u64 * CONFIGURATION_BYTES;
+        if bytes > steps.memory || !steps.take() {
             return false;
         }
         match next {
@@ -495,6 +509,8 @@ struct States<S: Service> {
     states: Vec<S::State>,
     /// By digests, which may coincide.
     numbers: BTreeSet<(u64, u32)>,
+    /// Estimated bytes of all states.
+    bytes: u64,
 }
 
 impl<S: Service> States<S> {
@@ -502,6 +518,7 @@ impl<S: Service> States<S> {
         States {
             states: Vec::new(),
             numbers: BTreeSet::new(),
+            bytes: 0,
         }
     }
 
@@ -510,13 +527,17 @@ impl<S: Service> States<S> {
     }
 
     fn number(&mut self, state: S::State) -> u32 {
-        let digest = digest(&state).hash;
+        let Digest {
+            hash: digest, size, ..
+        } = digest(&state);
         let mut same = self.numbers.range((digest, 0)..=(digest, u32::MAX));
         if let Some((_, known)) = same.find(|(_, known)| *self.get(*known) == state) {
             return *known;
         }
         let number = u32::try_from(self.states.len()).expect("each state takes a step");
         self.numbers.insert((digest, number));
+        // A short string takes about eleven times its encoded size: a header and a heap block.
+        self.bytes += 128 + 12 * u64::from(size);
         self.states.push(state);
         number
     }

@@ -1,0 +1,247 @@
+//! Inputs on which a careless reader or report would give the wrong verdict.
+
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use tempfile::TempDir;
+
+use crate::stormglass;
+
+/// Returns a directory with a copy of `tests/inputs`.
+fn inputs() -> TempDir {
+    let directory = TempDir::new().expect("a directory");
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/inputs");
+    for entry in fs::read_dir(source).expect("the inputs exist") {
+        let entry = entry.expect("an entry");
+        fs::copy(entry.path(), directory.path().join(entry.file_name())).expect("a copy");
+    }
+    directory
+}
+
+/// Runs a command whose words are separated by spaces. Asserts its exit code and a part of its output.
+#[track_caller]
+fn expect(directory: &TempDir, command: &str, code: i32, fragment: &str) -> String {
+    let words: Vec<&str> = command.split(' ').collect();
+    let (text, actual) = stormglass(directory.path(), &words);
+    assert!(
+        actual == Some(code) && text.contains(fragment),
+        "{command}: {actual:?}\n{text}"
+    );
+    text
+}
+
+#[test]
+fn histories_are_read_as_they_were_meant() {
+    let directory = inputs();
+    for (arguments, code, fragment) in [
+        ("nemesis-without-time.edn", 1, "read → nil"),
+        ("pair-value-lost.edn", 1, "read → nil"),
+        ("pair-value-good.edn", 0, "2 operations on 1 object"),
+        ("tie-a.edn", 0, "PASS"),
+        ("tie-b.edn", 0, "PASS"),
+        ("only-invokes.edn", 3, "no operation completed"),
+        ("starts-at-zero.edn", 1, "--initial 0"),
+        ("starts-at-zero.edn --initial 0", 0, "PASS"),
+        ("starts-at-zero.edn --initial 1", 1, "initial value 1"),
+        ("list-form.edn", 1, "lines 3 to 4"),
+        ("new-log-format.log", 0, "1 operation on 1 object"),
+        (
+            "queue-backlog-wide.edn --model queue --memory 16MiB",
+            3,
+            "--memory",
+        ),
+    ] {
+        expect(&directory, &format!("judge {arguments}"), code, fragment);
+    }
+}
+
+#[test]
+fn graph_files_have_the_nodes_that_they_name() {
+    let directory = inputs();
+    for file in ["quoted-comma.csv", "subgraph.dot", "hash-in-name.csv"] {
+        let scenario = format!(
+            r#"Scenario(name: "g", nodes: 3, topology: File("{file}"), routing: Flooding, protocol: BestEffortMulticast,
+                workload: [(at: "1ms", node: 0, do: Multicast("x"))], expect: ["deliveries == 3"], stop: (at: "1s", when: Never))"#
+        );
+        fs::write(directory.path().join("g.ron"), scenario).expect("a file");
+        expect(&directory, "run g.ron", 0, "PASS");
+    }
+}
+
+#[test]
+fn a_latency_table_may_lack_a_header_or_unused_entries() {
+    let directory = inputs();
+    fs::write(directory.path().join("bare.csv"), "0,170\n171,0\n").expect("a file");
+    fs::write(directory.path().join("rows.csv"), "a,0,170\nb,171,0\n").expect("a file");
+    for (regions, code, fragment) in [
+        (
+            r#""sparse-latencies.csv", of: ["alpha", "beta"]"#,
+            0,
+            "PASS",
+        ),
+        (
+            r#""sparse-latencies.csv", of: ["alpha", "gamma"]"#,
+            2,
+            "from `alpha` to `gamma` is missing",
+        ),
+        (r#""bare.csv""#, 0, "PASS"),
+        (r#""rows.csv", of: ["a", "b"]"#, 0, "PASS"),
+    ] {
+        let scenario = format!(
+            r#"Scenario(name: "r", nodes: 2, network: (latency: Fixed("1ms"), regions: (matrix: {regions})),
+                protocol: BestEffortMulticast, links: Assumed(Reliable),
+                workload: [(at: "0s", node: 0, do: Multicast("x"))], expect: ["virtual_time == 171ms"])"#
+        );
+        fs::write(directory.path().join("r.ron"), scenario).expect("a file");
+        expect(&directory, "run r.ron", code, fragment);
+    }
+}
+
+#[test]
+fn a_forged_report_is_replaced_by_a_reexecution() {
+    for command in ["explain", "show"] {
+        let text = expect(
+            &inputs(),
+            &format!("{command} forged-report.zip"),
+            0,
+            "FAIL",
+        );
+        assert!(!text.contains("PASS"), "{text}");
+    }
+}
+
+#[test]
+fn a_bundle_cannot_read_files_outside_itself() {
+    let directory = inputs();
+    fs::write(directory.path().join("secret.txt"), "0 1\n").expect("a file");
+    expect(
+        &directory,
+        "run reads-outside-file.zip",
+        2,
+        "only the files in that bundle",
+    );
+}
+
+#[test]
+fn a_search_that_checks_too_little_does_not_pass() {
+    let directory = TempDir::new().expect("a directory");
+    let mostly_idle = "check best-effort --seeds 40 --chaos crashes";
+    for (command, code, fragment) in [
+        ("check eager --seeds 3", 0, "3 runs, 0 inconclusive (0%)"),
+        (
+            "check eager --seeds 1 --shard 2/2",
+            3,
+            "no run was executed",
+        ),
+        ("check eager --seeds 3 --set expect=[]", 3, "no assertion"),
+        (
+            "run eager --set expect=[]",
+            0,
+            "no assertions: nothing was checked",
+        ),
+        (
+            &format!("{mostly_idle} --max-inconclusive 0"),
+            3,
+            "more than 0% of the runs",
+        ),
+        (&format!("{mostly_idle} --max-inconclusive 99"), 0, "PASS"),
+    ] {
+        let text = expect(&directory, command, code, fragment);
+        assert!(code == 0 || !text.contains("PASS"), "{text}");
+    }
+}
+
+#[test]
+fn explicit_restarts_reach_a_protocol_that_persists_nothing() {
+    let directory = TempDir::new().expect("a directory");
+    expect(&directory, "check eager --seeds 1 --chaos -q", 0, "PASS");
+    expect(
+        &directory,
+        "check eager --seeds 200 --first --chaos restarts",
+        1,
+        "Crash(",
+    );
+}
+
+#[test]
+fn a_failing_run_fails_even_if_standard_output_is_closed() {
+    let directory = TempDir::new().expect("a directory");
+    let (reader, writer) = std::io::pipe().expect("a pipe");
+    drop(reader);
+    let status = Command::new(env!("CARGO_BIN_EXE_stormglass"))
+        .args([
+            "run",
+            "eager-sender-crash",
+            "--all-variants",
+            "--no-expect-violation",
+        ])
+        .current_dir(directory.path())
+        .stdout(writer)
+        .stderr(Stdio::null())
+        .status();
+    assert_eq!(status.expect("the command runs").code(), Some(1));
+}
+
+#[test]
+fn explanations_name_the_cause() {
+    let directory = inputs();
+    for (command, fragment) in [
+        ("run why-poll-overdue.ron", "did not poll within `poll_max`"),
+        (
+            "check why-visibility-timeout.ron --first",
+            "visibility timeout (`visibility`) expired",
+        ),
+        (
+            "run retry-storm --expect success_ratio>=1",
+            "unknown_calls ",
+        ),
+    ] {
+        expect(&directory, command, 1, fragment);
+    }
+}
+
+#[test]
+fn values_are_compared_exactly_or_rejected() {
+    let directory = TempDir::new().expect("a directory");
+    for (function, written, read, code, fragment) in [
+        ("write", "#{1 2}", "#{2 1}", 0, "PASS"),
+        (
+            "write",
+            "18446744073709551617",
+            "18446744073709551618",
+            2,
+            "too large",
+        ),
+        ("write", "\"nil\"", "nil", 2, "absent value"),
+        ("append", "1", "[1]", 2, "list append"),
+    ] {
+        let history = format!(
+            "{{:process 0 :type :invoke :f :{function} :value {written}}}
+             {{:process 0 :type :ok :f :{function} :value {written}}}
+             {{:process 0 :type :invoke :f :read :value nil}}
+             {{:process 0 :type :ok :f :read :value {read}}}"
+        );
+        fs::write(directory.path().join("h.edn"), history).expect("a file");
+        expect(&directory, "judge h.edn --pairs value", code, fragment);
+    }
+}
+
+#[test]
+fn dot_weights_are_valid_or_rejected() {
+    let directory = TempDir::new().expect("a directory");
+    let scenario = r#"Scenario(name: "g", nodes: 2, topology: File("g.dot", "1ms"), protocol: BestEffortMulticast,
+        workload: [(at: "1ms", node: 0, do: Multicast("x"))], expect: ["deliveries == 2"])"#;
+    fs::write(directory.path().join("g.ron"), scenario).expect("a file");
+    let comment = format!("// {}\n", "x".repeat(20_000));
+    for (attributes, code, fragment) in [
+        ("weight=7", 0, "PASS"),
+        ("label=<<b>x</b> [1] >", 0, "PASS"),
+        ("weight=-1", 2, "not a valid weight"),
+        ("weight=abc", 2, "not a valid weight"),
+    ] {
+        let graph = format!("{comment}graph {{ a -- b [{attributes}] }}");
+        fs::write(directory.path().join("g.dot"), graph).expect("a file");
+        expect(&directory, "run g.ron", code, fragment);
+    }
+}

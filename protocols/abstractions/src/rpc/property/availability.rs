@@ -1,0 +1,132 @@
+//! Availability metrics: how long clients go without a successful call.
+
+use alloc::collections::BTreeSet;
+use alloc::vec;
+
+use sim_core::kernel::distribution::Distribution;
+use sim_core::kernel::property::{
+    Course, End, Fact, Finding, Measure, Metric, Moment, Property, Quantity, Violation,
+};
+use sim_core::kernel::time::{SimTime, Span};
+
+use super::observer::{Observation, Observer};
+use crate::rpc::{Key, Outcome, Rpc, Service};
+
+/// A stall counts as unavailability once it has lasted this long.
+const GRACE_PERIOD: Span = Span::from_secs(1);
+
+/// Measures stalls: periods in which a call is pending or has failed, and no call succeeds.
+///
+/// `success_ratio` covers only the calls that ended, so it stays at 1 during an outage in which
+/// clients keep retrying. A stall starts when a call begins and ends with the next success of any
+/// client, so in a healthy system each stall is at most one call's latency.
+#[derive(Clone, Debug, Default)]
+pub struct Availability {
+    observer: Observer,
+    pending: BTreeSet<Key>,
+    completed: u64,
+    /// Counts of unsuccessful calls, in the order of [`Availability::FAILURES`].
+    failures: [u64; 4],
+    stalled_since: Option<SimTime>,
+    /// Whether a call has failed during the current stall.
+    has_failure: bool,
+    stalls: Distribution,
+    unavailable: Span,
+}
+
+impl Availability {
+    /// The metrics that it reports.
+    pub const METRICS: &'static [Metric] = &[
+        Metric::number(
+            "availability",
+            "share of the time in which the service was available; it is unavailable after 1s of pending or failed calls without a success",
+        ),
+        Metric::times(
+            "downtime",
+            "periods in which a call was pending or had failed and no call succeeded; `max(downtime)` is the longest outage",
+        )
+        .with_course(Course::Whole),
+        Metric::number("pending_calls", "remote calls that have begun and not ended")
+            .with_course(Course::State),
+        Metric::number("completed_calls", "remote calls that ended, with any outcome"),
+        Metric::number("rejected_calls", "remote calls that the server rejected"),
+        Metric::number("unsent_calls", "remote calls that a circuit breaker, bulkhead or deadline stopped before they were sent"),
+        Metric::number("expired_calls", "remote calls whose idempotency key had expired"),
+        Metric::number("unknown_calls", "remote calls that timed out with an unknown outcome"),
+    ];
+
+    /// The metrics that count unsuccessful calls by outcome.
+    pub const FAILURES: [&'static str; 4] = [
+        "rejected_calls",
+        "unsent_calls",
+        "expired_calls",
+        "unknown_calls",
+    ];
+
+    fn end_stall(&mut self, moment: Moment) {
+        if let Some(since) = self.stalled_since.take() {
+            self.stalls.add(since, moment);
+            let excess = moment
+                .at
+                .since(since)
+                .as_nanos()
+                .saturating_sub(GRACE_PERIOD.as_nanos());
+            self.unavailable = self.unavailable.saturating_add(Span::from_nanos(excess));
+        }
+        self.has_failure = false;
+    }
+}
+
+impl<S: Service> Property<Rpc<S>> for Availability {
+    fn see(&mut self, moment: Moment, fact: &Fact<'_, Rpc<S>>) -> Result<(), Violation> {
+        match self.observer.see(moment, fact) {
+            Some(Observation::Begun { key, .. }) => {
+                self.pending.insert(key);
+            }
+            Some(Observation::Ended { key, outcome, .. }) => {
+                self.pending.remove(&key);
+                self.completed += 1;
+                self.has_failure = true;
+                match outcome {
+                    Outcome::Success(_) => self.end_stall(moment),
+                    Outcome::Refused => self.failures[0] += 1,
+                    Outcome::Failed(_) => self.failures[1] += 1,
+                    Outcome::Expired => self.failures[2] += 1,
+                    Outcome::Unknown => self.failures[3] += 1,
+                }
+            }
+            Some(Observation::Crashed(node) | Observation::Failed(node)) => {
+                self.pending.retain(|key| key.client != node);
+            }
+            _ => return Ok(()),
+        }
+        if self.has_failure || !self.pending.is_empty() {
+            self.stalled_since.get_or_insert(moment.at);
+        } else {
+            self.end_stall(moment);
+        }
+        Ok(())
+    }
+
+    fn finish(&mut self, end: &End) -> Finding {
+        self.end_stall(Moment {
+            at: end.at,
+            event: 0,
+        });
+        let measure = |name, quantity| Measure { name, quantity };
+        let mut measures = vec![
+            measure("downtime", Quantity::Times(self.stalls.clone())),
+            measure("pending_calls", Quantity::Count(self.pending.len() as u64)),
+            measure("completed_calls", Quantity::Count(self.completed)),
+        ];
+        let failures = Availability::FAILURES.into_iter().zip(self.failures);
+        measures.extend(failures.map(|(name, count)| measure(name, Quantity::Count(count))));
+        let whole = end.at.as_nanos();
+        // Without a call there is no evidence either way.
+        if whole > 0 && self.stalls.count() > 0 {
+            let part = whole.saturating_sub(self.unavailable.as_nanos());
+            measures.push(measure("availability", Quantity::Ratio { part, whole }));
+        }
+        Finding::Measured(measures)
+    }
+}

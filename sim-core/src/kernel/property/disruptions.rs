@@ -1,0 +1,144 @@
+//! The periods during which liveness deadlines are suspended.
+
+use crate::kernel::time::{SimTime, Span};
+
+/// The periods in which a temporary fault was in effect, each from its first effect to its end.
+///
+/// `eventually ... within T` is violated when an obligation stays pending for longer than `T` without
+/// interruption by such a period. A fault therefore extends a deadline only if it fires before that
+/// deadline expires, and a fault that never fires extends nothing.
+///
+/// ```
+/// use sim_core::kernel::property::Disruptions;
+/// use sim_core::kernel::time::{SimTime, Span};
+///
+/// let at = |seconds| SimTime::ZERO.after(Span::from_secs(seconds));
+/// let partition = Disruptions::between(at(5), at(8));
+/// assert_eq!(partition.deadline(at(4), Span::from_secs(2)), at(10));
+/// assert_eq!(partition.deadline(at(1), Span::from_secs(2)), at(3));
+/// ```
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Disruptions {
+    /// Start and end of each period, sorted and disjoint.
+    periods: Vec<(SimTime, SimTime)>,
+}
+
+impl Disruptions {
+    /// Returns an empty timeline.
+    #[must_use]
+    pub const fn new() -> Self {
+        Disruptions {
+            periods: Vec::new(),
+        }
+    }
+
+    /// Returns a timeline with one period.
+    #[must_use]
+    pub fn between(start: SimTime, end: SimTime) -> Self {
+        let mut disruptions = Disruptions::new();
+        disruptions.add(start, end);
+        disruptions
+    }
+
+    /// Adds a period and merges it with those that it overlaps.
+    pub fn add(&mut self, start: SimTime, end: SimTime) {
+        let first = self.periods.partition_point(|period| period.1 < start);
+        let last = self
+            .periods
+            .partition_point(|period| period.0 <= end.max(start));
+        let merged = self.periods[first..last]
+            .iter()
+            .fold((start, end.max(start)), |all, one| {
+                (all.0.min(one.0), all.1.max(one.1))
+            });
+        self.periods.splice(first..last, [merged]);
+    }
+
+    /// Returns the deadline of an obligation that arose at `since` and may be pending for `within`.
+    #[must_use]
+    pub fn deadline(&self, since: SimTime, within: Span) -> SimTime {
+        let mut deadline = since.after(within);
+        for (start, end) in self.ending_from(since) {
+            if *start > deadline {
+                break;
+            }
+            deadline = end.after(within);
+        }
+        deadline
+    }
+
+    /// Returns the longest undisrupted time between `since` and `until`. This is the smallest `within`
+    /// for which `until` meets the [deadline](Self::deadline).
+    #[must_use]
+    pub fn longest_wait(&self, since: SimTime, until: SimTime) -> Span {
+        let (mut longest, mut from) = (Span::ZERO, since);
+        for (start, end) in self.ending_from(since) {
+            if *start >= until {
+                break;
+            }
+            longest = longest.max((*start).max(from).since(from));
+            from = *end;
+        }
+        longest.max(until.max(from).since(from))
+    }
+
+    /// Returns the end of the latest period that started by `at`, or zero if there is none.
+    #[must_use]
+    pub fn stable_since(&self, at: SimTime) -> SimTime {
+        let started = self.periods.partition_point(|period| period.0 <= at);
+        self.periods[..started]
+            .last()
+            .map_or(SimTime::ZERO, |period| period.1)
+    }
+
+    /// Returns the same timeline with the last period ending earlier by `span`.
+    pub(crate) fn shortened_by(mut self, span: Span) -> Self {
+        if let Some((start, end)) = self.periods.last_mut() {
+            *end = SimTime::from_nanos(end.as_nanos().saturating_sub(span.as_nanos()));
+            *start = (*start).min(*end);
+        }
+        self
+    }
+
+    fn ending_from(&self, at: SimTime) -> &[(SimTime, SimTime)] {
+        &self.periods[self.periods.partition_point(|period| period.1 < at)..]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Compares both queries with a countdown that ticks once per nanosecond, for all timelines of
+    /// two periods within ten nanoseconds.
+    #[test]
+    fn deadlines_match_a_naive_countdown() {
+        let at = SimTime::from_nanos;
+        let periods = || (0..10).flat_map(|start| (start..10).map(move |end| (start, end)));
+        for both in periods().flat_map(|one| periods().map(move |other| [one, other])) {
+            let mut disruptions = Disruptions::new();
+            for (start, end) in both {
+                disruptions.add(at(start), at(end));
+            }
+            let is_disrupted = |now| {
+                both.iter()
+                    .any(|(start, end)| (start..=end).contains(&&now))
+            };
+            for (since, within) in (0..10).flat_map(|since| (1..4).map(move |it| (since, it))) {
+                let (mut now, mut waited) = (since, 0);
+                while waited < within {
+                    now += 1;
+                    waited = if is_disrupted(now) { 0 } else { waited + 1 };
+                }
+                let within = Span::from_nanos(within);
+                assert_eq!(
+                    disruptions.deadline(at(since), within),
+                    at(now),
+                    "{both:?} {since}"
+                );
+                assert!(disruptions.longest_wait(at(since), at(now)) <= within);
+                assert!(disruptions.longest_wait(at(since), at(now + 1)) > within);
+            }
+        }
+    }
+}

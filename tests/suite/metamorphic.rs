@@ -1,0 +1,183 @@
+//! Metamorphic tests: changes to a library scenario whose effect on the verdict is known in advance.
+
+use std::path::Path;
+
+use scenarios::format::{Overrides, Scenario, Sentence, Sources, read};
+use scenarios::run::{Finding, Options, Run, Status, run};
+use scenarios::testing::Tested;
+use shipped::shipped;
+
+use crate::golden::runs_by_file;
+
+/// The ordinary tests skip longer runs. The release suite covers them.
+const SHORT_RUN_EVENTS: u64 = 2_000;
+
+/// Returns the library's runs with at most this many events, each with the path of its file.
+fn library(max_events: u64) -> impl Iterator<Item = (&'static Path, &'static Tested)> {
+    let files = runs_by_file().iter();
+    files
+        .flat_map(|(path, runs)| runs.iter().map(move |tested| (path.as_path(), tested)))
+        .filter(move |(_, tested)| tested.run().metrics.events <= max_events)
+}
+
+/// Reads a scenario again with additional faults. Returns `None` if it does not admit them.
+fn with_faults(path: &Path, scenario: &Scenario, more: &[&str]) -> Option<Scenario> {
+    let own = scenario
+        .faults
+        .iter()
+        .filter(|fault| fault.kind.chaos().is_none());
+    let faults: Vec<&str> = own
+        .map(|fault| fault.text.as_str())
+        .chain(more.iter().copied())
+        .collect();
+    let mut sources = Sources::new();
+    let file = sources.add(path.display().to_string(), scenario.resolved());
+    let overrides = Overrides {
+        sets: vec![sources.add("--set", format!("faults=[{}]", faults.join(", ")))],
+        ..Overrides::default()
+    };
+    read(&sources, file, &overrides, shipped().entries()).scenario
+}
+
+fn execute(scenario: &Scenario) -> Run {
+    let options = Options {
+        without_reasons: true,
+        ..Options::default()
+    };
+    run(scenario, options)
+}
+
+/// Describes each assertion that `applies` and has different statuses in the two runs.
+fn differences(title: &str, one: &Run, other: &Run, applies: fn(&Finding) -> bool) -> Vec<String> {
+    let pairs = one.findings.iter().zip(&other.findings);
+    pairs
+        .filter(|(one, other)| applies(one) && one.status != other.status)
+        .map(|(one, other)| format!("{title}: {}: {} / {}", one.sentence, one.said, other.said))
+        .collect()
+}
+
+/// Returns how often the fault that was added last has fired.
+fn times_fired(scenario: &Scenario, run: &Run) -> u64 {
+    let id = format!("faults[{}]", scenario.faults.len() - 1);
+    let fault = run.faults.iter().find(|fault| fault.id == id);
+    fault.expect("every fault is reported").fired
+}
+
+fn idle_faults_change_no_verdict(max_events: u64) {
+    let (mut compared, mut failures) = (0, Vec::new());
+    for (path, tested) in library(max_events) {
+        let late = tested.scenario().stop.at.as_nanos() / 8 * 7 + 17;
+        for fault in [
+            "Omission(node: All, send: 0.000000001)".to_owned(),
+            format!(r#"Isolate(node: 0, at: "{late}ns", for: "1ns")"#),
+        ] {
+            let Some(scenario) = with_faults(path, tested.scenario(), &[&fault]) else {
+                continue;
+            };
+            let run = execute(&scenario);
+            if times_fired(&scenario, &run) == 0 {
+                compared += 1;
+                // Metrics such as `events` and `virtual_time` count the fault itself.
+                let title = format!("{} with {fault}", tested.title());
+                failures.extend(differences(&title, tested.run(), &run, |it| {
+                    it.kind != "metric"
+                }));
+            }
+        }
+    }
+    assert!(failures.is_empty(), "{failures:#?}");
+    assert!(compared > 800, "only {compared} runs were compared");
+}
+
+fn omissions_match_one_way_cuts(max_events: u64) {
+    let (mut compared, mut failures) = (0, Vec::new());
+    for (path, tested) in library(max_events) {
+        let duration = tested.run().metrics.virtual_time_ns;
+        let window = format!(
+            r#"at: "{}ns", for: "{}ns""#,
+            duration / 16,
+            duration / 4 + 1
+        );
+        let last = tested.scenario().nodes - 1;
+        let faults = [
+            format!("Omission(node: 0, send: 1.0, {window})"),
+            format!("OneWay(from: 0, to: 1..={last}, {window})"),
+        ];
+        let scenarios = faults.map(|fault| with_faults(path, tested.scenario(), &[&fault]));
+        let [Some(omission), Some(cut)] = scenarios else {
+            continue;
+        };
+        // Over assumed links a cut delays messages instead of dropping them.
+        if cut.links.is_assumed() {
+            continue;
+        }
+        let (omitted, dropped) = (execute(&omission), execute(&cut));
+        let fired = times_fired(&omission, &omitted);
+        if fired > 0 && fired == times_fired(&cut, &dropped) {
+            compared += 1;
+            // By definition, these two apply only to correct nodes.
+            let covers_all_nodes = |it: &Finding| {
+                it.kind == "always" && !matches!(&*it.subject, "agreement" | "total_order")
+            };
+            failures.extend(differences(
+                tested.title(),
+                &omitted,
+                &dropped,
+                covers_all_nodes,
+            ));
+        }
+    }
+    assert!(failures.is_empty(), "{failures:#?}");
+    assert!(compared > 100, "only {compared} runs were compared");
+}
+
+fn longer_deadlines_add_no_violation(max_events: u64) {
+    let (mut compared, mut failures) = (0, Vec::new());
+    for (path, tested) in library(max_events) {
+        let scenario = with_faults(path, tested.scenario(), &[]);
+        let mut scenario = scenario.expect("a resolved scenario can be read");
+        for assertion in &mut scenario.expect {
+            if let Sentence::Eventually { within, .. } = &mut assertion.sentence {
+                *within = within.saturating_mul(3);
+            }
+        }
+        for (before, after) in tested
+            .run()
+            .findings
+            .iter()
+            .zip(execute(&scenario).findings)
+        {
+            if before.kind == "eventually" && before.status == Status::Held {
+                compared += 1;
+                if after.status == Status::Violated {
+                    failures.push(format!("{}: {}", tested.title(), after.sentence));
+                }
+            }
+        }
+    }
+    assert!(failures.is_empty(), "{failures:#?}");
+    assert!(compared > 300, "only {compared} assertions were compared");
+}
+
+#[test]
+fn a_fault_that_never_fires_changes_no_verdict() {
+    idle_faults_change_no_verdict(SHORT_RUN_EVENTS);
+}
+
+#[test]
+fn an_omission_and_a_one_way_cut_give_the_same_safety_verdict() {
+    omissions_match_one_way_cuts(SHORT_RUN_EVENTS);
+}
+
+#[test]
+fn a_longer_deadline_never_turns_a_pass_into_a_failure() {
+    longer_deadlines_add_no_violation(SHORT_RUN_EVENTS);
+}
+
+#[test]
+#[ignore = "heavy: the whole library, for the release suite"]
+fn the_relations_hold_for_long_runs_too() {
+    idle_faults_change_no_verdict(u64::MAX);
+    omissions_match_one_way_cuts(u64::MAX);
+    longer_deadlines_add_no_violation(u64::MAX);
+}
