@@ -17,6 +17,7 @@ fn first_failure(
     scenario: &Scenario,
     families: &[FaultFamily],
     runs: u64,
+    applies: fn(&Failure) -> bool,
 ) -> Option<(Scenario, Failure)> {
     let chaos = Chaos::of(scenario, families, None);
     let hunt = Hunt {
@@ -30,7 +31,7 @@ fn first_failure(
         found = tried
             .failures
             .into_iter()
-            .next()
+            .find(applies)
             .map(|failure| (tried.seed, failure));
         if found.is_some() {
             ControlFlow::Break(())
@@ -57,7 +58,8 @@ fn every_protocol_bears_the_trouble_that_is_drawn() {
             continue;
         };
         missing.remove(scenario.protocol_text.split('(').next().unwrap_or_default());
-        if let Some((failed, failure)) = first_failure(surroundings, scenario, &chaos.families, 20)
+        if let Some((failed, failure)) =
+            first_failure(surroundings, scenario, &chaos.families, 20, |_| true)
         {
             panic!("{failure:?}\n{}", failed.resolved());
         }
@@ -71,8 +73,13 @@ fn left_of(mistake: &str) -> u64 {
     let surroundings = surroundings(&sources, shipped().entries());
     let scenario = with_seed(&library().join("agreement/mistakes.ron"), Some(mistake), 1);
     let families = FaultFamily::ALL.map(|(_, family)| family);
+    // This bug usually shows first as a skipped entry, but the hand-written scenario has another symptom.
+    let applies: fn(&Failure) -> bool = match mistake {
+        "compacts-uncommitted" => |failure| failure.promise != "log_agreement",
+        _ => |_| true,
+    };
     let (failed, failure) =
-        first_failure(surroundings, &scenario, &families, 10_000).expect(mistake);
+        first_failure(surroundings, &scenario, &families, 10_000, applies).expect(mistake);
     shrink(surroundings, &failed, &failure, 10_000, &on).deliveries
 }
 
