@@ -164,7 +164,7 @@ pub fn keep(
     let made = fs::create_dir_all(folder).map_err(|error| folder::at(folder, &error));
     let text = shrunk.text_in(folder);
     let is_free = |path: &PathBuf| {
-        !path.exists() || fs::read_to_string(path).is_ok_and(|other| other == text)
+        !path.exists() || fs::read_to_string(path).is_ok_and(|other| other.lines().eq(text.lines()))
     };
     let mut paths = names.map(|name| folder.join(name));
     let path = paths.find(is_free).unwrap_or_else(|| folder.to_owned());

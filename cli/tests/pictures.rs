@@ -285,13 +285,13 @@ fn pictures_of_the_guide_are_those_of_its_commands() {
     for name in pictures {
         let name = format!("{name}.svg");
         let name = name.as_str();
-        let drawn = fs::read(at.join(name)).expect("a picture");
+        let drawn = fs::read_to_string(at.join(name)).expect("a picture");
         if std::env::var("INSTA_UPDATE").is_ok_and(|update| update == "always") {
             fs::write(shipped.join(name), &drawn).expect("written");
         }
-        let shipped = fs::read(shipped.join(name)).expect("a picture");
+        let shipped = fs::read_to_string(shipped.join(name)).expect("a picture");
         assert!(
-            drawn == shipped,
+            drawn == shipped.replace("\r\n", "\n"),
             "{name} is another (INSTA_UPDATE=always replaces it)"
         );
     }

@@ -67,6 +67,7 @@ fn scenarios_of_the_guide_can_be_read() {
     for page in fs::read_dir(docs).expect("the guide") {
         let page = page.expect("a page").path();
         let text = fs::read_to_string(&page).unwrap_or_default();
+        let text = text.replace("\r\n", "\n");
         for shown in text.split("```rust\nScenario(").skip(1) {
             let shown = shown.split("```").next().unwrap_or_default();
             let mut sources = Sources::new();

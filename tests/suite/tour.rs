@@ -54,6 +54,7 @@ fn the_guide_shows_how_to_host() {
             .map(|line| line.trim().to_owned() + "\n")
             .collect()
     };
+    let page = page.replace("\r\n", "\n");
     let shown = page
         .split("## Host a protocol in your program")
         .nth(1)

@@ -70,7 +70,8 @@ pub fn copy(out: Out, registry: &Registry, name: Option<&str>, from: &str) -> Ex
     for graph in files().filter(|one| one.scenario().is_none() && one.folder() == file.folder()) {
         let name = graph.path.rsplit('/').next().unwrap_or_default();
         // Another copy may have brought it here.
-        let is_here = || fs::read_to_string(name).is_ok_and(|text| text == graph.text);
+        let is_here =
+            || fs::read_to_string(name).is_ok_and(|text| text.lines().eq(graph.text.lines()));
         if file.text.contains(&format!("\"{name}\"")) && !is_here() {
             copies.push((name.to_owned(), graph.text.to_owned()));
         }

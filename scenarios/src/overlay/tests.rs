@@ -716,7 +716,7 @@ fn generated_overlays_are_the_golden_ones() {
         };
         table += &format!("{shape}, {nodes} nodes{of_seed}: links {links}, digest {digest:016x}\n");
     }
-    let golden = include_str!("golden.txt");
+    let golden = include_str!("golden.txt").replace("\r\n", "\n");
     for (found, golden) in table.lines().zip(golden.lines()) {
         assert_eq!(found, golden);
     }
