@@ -153,3 +153,32 @@ fn sort(message: &Message, here: &BTreeSet<NodeId>, came: &mut Vec<Packet>) -> b
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use sim_core::kernel::time::Span;
+
+    use super::*;
+
+    #[test]
+    fn a_group_message_reaches_only_its_local_receivers() {
+        let receivers = |to: &[u32]| {
+            let message = Message {
+                from: NodeId(0),
+                to: To::Many(to.iter().copied().map(NodeId).collect()),
+                incarnation: 0,
+                number: 0,
+                event: 0,
+                depth: 0,
+                sent: SimTime::ZERO,
+                delay: Span::ZERO,
+                body: Vec::new(),
+            };
+            let mut packets = Vec::new();
+            let is_local = sort(&message, &BTreeSet::from([NodeId(2)]), &mut packets);
+            is_local.then(|| packets.iter().map(|it| it.to.0).collect::<Vec<_>>())
+        };
+        assert_eq!(receivers(&[1, 2, 3]), Some(vec![2]));
+        assert_eq!(receivers(&[1, 3]), None);
+    }
+}
