@@ -99,7 +99,7 @@ pub fn own_name(root: &Path, folder: &Path) -> String {
 /// Re-executes the run in a bundle before a command presents its results. Ignores other kinds of run.
 ///
 /// The stored report and trace are untrusted. If the fingerprints match, they are replaced with those
-/// of the re-execution. Otherwise a warning says that they are unverified.
+/// of the re-execution. Otherwise it prints a warning that they are unverified.
 pub fn verify(out: Out, registry: &Registry, root: &Path, named: &str) {
     let path = Path::new(named);
     // The command itself reports a bundle that cannot be unpacked.

@@ -30,8 +30,7 @@ fn pages(folder: &str) -> Vec<PathBuf> {
     pages
 }
 
-/// Copies of the README and the guide. Beside each is the folder in which trycmd runs its commands: the library is there, as at
-/// the top of the repository, and nothing that another page has made.
+/// Copies the README and the guide. Each page gets a separate working directory for trycmd, which contains only the scenario library.
 fn guide(folder: &Path) -> Vec<PathBuf> {
     let root = root();
     fs::create_dir(folder.join("docs")).expect("a new folder");

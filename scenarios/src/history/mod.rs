@@ -1,7 +1,7 @@
-//! Histories that others have recorded, judged for linearizability: the operation logs of Jepsen and Porcupine.
+//! Linearizability checking of recorded histories, in the formats of Jepsen and Porcupine.
 //!
-//! Each event of a log says which process did what: it `invoke`d an operation, which then was `ok`, has `fail`ed (it did not happen),
-//! or nobody knows (`info`). Events stand in the order in which they happened, or all have a `time`; operations that touch at equal times are concurrent.
+//! A process starts an operation with `invoke`, and completes it with `ok`, `fail` (it had no effect) or `info` (its outcome is unknown).
+//! Events are in chronological order, or all have a `time`. Operations that touch at equal times are concurrent.
 //! Each key is checked separately.
 
 mod edn;
