@@ -280,7 +280,7 @@ impl RunReport<'_> {
                 let (state, most) = (run.state, scenario.stop.memory);
                 let what = match state > most {
                     true => format!(
-                        "the states of {} nodes take about {}",
+                        "{} nodes and the checkers take about {}",
                         scenario.nodes,
                         rounded_bytes(state)
                     ),

@@ -5,7 +5,7 @@ use sim_core::kernel::port::Port;
 use sim_core::kernel::property::{About, Kind, Metric, Property, Quiescence};
 use sim_core::kernel::time::Span;
 
-use crate::format::Fields;
+use crate::format::{Fields, Variation};
 
 /// A port that scenarios can use, shared by all protocols that offer it. Each request, property and metric is declared here, and
 /// nowhere else.
@@ -18,6 +18,10 @@ use crate::format::Fields;
 pub trait Family: Port<Request: Send + Sync> {
     /// The operations of a workload: `Multicast`.
     const OPERATIONS: &'static [&'static str];
+
+    /// The operations that `check --vary-settings` adds to a workload. It replaces `{n}` with a unique number and `{node}` with a
+    /// random node.
+    const SAMPLE_OPERATIONS: &'static [Variation] = &[];
 
     /// All that is said there is that a message is delivered: then runs have a metric `deliveries`.
     const DELIVERS: bool = false;

@@ -15,7 +15,7 @@ use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::time::Span;
 
 use crate::family::Family;
-use crate::format::{About, Beginning, Fields, Mark, Need, Resilience};
+use crate::format::{About, Beginning, FaultFamily, Fields, Mark, Need, Resilience, Variation};
 
 /// A protocol that scenarios can name. Adding one is a module with a recipe and a line in a registry.
 #[diagnostic::on_unimplemented(
@@ -34,6 +34,7 @@ pub trait Recipe: Clone + Debug + Send + Sync + 'static {
     /// judged, unless somebody asks for it.
     const WHILE_CALM: &'static [&'static str] = &[];
     /// The names of those [`MARKS`](Self::MARKS) that can explain a violation, such as an expired timeout or a truncated log.
+    /// If the description of such a mark names a setting in backticks, a minimized scenario shows that setting.
     const WARNINGS: &'static [&'static str] = &[];
     /// Whether its fault model is crash-recovery. `check --chaos` then restarts nodes even if they persist nothing.
     const CRASH_RECOVERY: bool = false;
@@ -64,6 +65,20 @@ pub trait Recipe: Clone + Debug + Send + Sync + 'static {
     fn bears(&self, _nodes: u32) -> Option<Resilience> {
         None
     }
+
+    /// Returns the reason why this family of faults is outside the fault model, if it is. `check --chaos` then injects it
+    /// only when the family is named explicitly.
+    fn excludes(&self, _family: FaultFamily) -> Option<&'static str> {
+        None
+    }
+
+    /// Returns the operations that `check --vary-settings` adds to this workload. Default: those of the port.
+    fn sample_operations(&self, _workload: &[Req<Self::Port>]) -> &'static [Variation] {
+        Self::Port::SAMPLE_OPERATIONS
+    }
+
+    /// Adapts the settings to links that can deliver a message more than once.
+    fn expect_duplicates(&mut self) {}
 
     /// Whether the process `node` takes requests. A job that names a set of nodes asks those of them that do.
     fn takes_requests(&self, _node: NodeId) -> bool {

@@ -15,7 +15,8 @@ use sim_core::sim::{AnyEngine, Verdict};
 
 use crate::family::{Family, judges};
 use crate::format::{
-    About, Beginning, Configured, Entry, Fields, Mark, MetricAbout, Need, Resilience,
+    About, Beginning, Configured, Entry, FaultFamily, Fields, Mark, MetricAbout, Need, Resilience,
+    Variation,
 };
 use crate::library::LibraryFile;
 use crate::recipe::{Recipe, Required};
@@ -279,6 +280,14 @@ impl<R: Recipe> Configured for ConfiguredRecipe<R> {
 
     fn tolerates_restarts(&self) -> bool {
         R::CRASH_RECOVERY
+    }
+
+    fn excludes(&self, family: FaultFamily) -> Option<&'static str> {
+        self.recipe.excludes(family)
+    }
+
+    fn sample_operations(&self) -> &'static [Variation] {
+        self.recipe.sample_operations(&self.requests)
     }
 
     fn while_calm(&self) -> &'static [&'static str] {

@@ -4,6 +4,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fmt;
+use std::hash::{Hash, Hasher};
 use std::rc::Rc;
 
 use abstractions::byzantine::{Behaviour, Byzantine};
@@ -33,6 +34,8 @@ pub struct Experiment {
     pub behaviours: BTreeMap<NodeId, Vec<Behaviour>>,
     /// What lies between the protocol and the network.
     pub links: Links,
+    /// Whether a message can reach the protocol more than once.
+    pub may_duplicate: bool,
     /// The keys of each process.
     pub keys: Keys,
     /// What is asked of whom: operations of the protocol, by their places.
@@ -143,7 +146,10 @@ pub(crate) fn stage<'s, R: Recipe>(
     requests: &[Req<R::Port>],
     mut experiment: Experiment,
 ) -> Box<AnyEngine<'s>> {
-    let recipe = recipe.clone();
+    let mut recipe = recipe.clone();
+    if experiment.may_duplicate {
+        recipe.expect_duplicates();
+    }
     let behaviours = std::mem::take(&mut experiment.behaviours);
     let layers = move |node: NodeId| {
         let own = behaviours.get(&node).cloned().unwrap_or_default();
@@ -303,6 +309,11 @@ impl Watched {
 /// A property that holds of everything, and remembers it.
 #[derive(Clone)]
 struct Witness(Witnessed);
+
+/// The history belongs to the caller, so it does not count against the memory limit.
+impl Hash for Witness {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
+}
 
 impl<P: Port> Property<P> for Witness {
     fn see(&mut self, moment: Moment, fact: &Fact<'_, P>) -> Result<(), Violation> {

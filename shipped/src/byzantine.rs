@@ -10,7 +10,9 @@ use sim_core::kernel::port::{Authentic, Link};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 
-use scenarios::format::{About, Cost, Fields, Mark, Messages, Resilience, flag, one_of, whole};
+use scenarios::format::{
+    About, Cost, Fields, Form, Mark, Messages, Resilience, flag, one_of, whole,
+};
 use scenarios::recipe::Recipe;
 
 const NOT_FROM_ITS_ORIGIN: Mark = Mark {
@@ -124,7 +126,7 @@ impl Recipe for SignedEcho {
         let doc = "a code that only its signer makes here, which is fast; or real signatures";
         SignedEcho {
             quorums,
-            scheme: args.field("signatures", scheme, doc),
+            scheme: args.field("signatures", scheme.vary(&["Ed25519"]), doc),
         }
     }
 

@@ -7,7 +7,7 @@ use sim_core::kernel::port::{Link, Perfect};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 
-use scenarios::format::{About, Cost, Fields, Mark, Messages, one_of};
+use scenarios::format::{About, Cost, Fields, Form, Mark, Messages, one_of};
 use scenarios::recipe::Recipe;
 
 /// Parameters of `ClockedMulticast`, as scenarios write them.
@@ -43,7 +43,7 @@ impl Recipe for ClockedMulticast {
         let clock = one_of([Lamport, Vector, Matrix, Hybrid, Wall]).or(Vector);
         let doc = "what stamps events: Lamport's clock, a vector or a matrix clock, a hybrid logical clock, or the wall clock";
         ClockedMulticast {
-            clock: args.field("clock", clock, doc),
+            clock: args.field("clock", clock.vary(&["Matrix"]), doc),
         }
     }
 

@@ -9,7 +9,9 @@ use sim_core::kernel::port::{FairLoss, Link, Perfect};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::time::Span;
 
-use scenarios::format::{About, Beginning, Fields, Mark, Messages, node, time_above_zero};
+use scenarios::format::{
+    About, Beginning, FaultFamily, Fields, Form, Mark, Messages, node, time_above_zero,
+};
 use scenarios::recipe::Recipe;
 
 fn coordinator(args: &mut Fields<'_>) -> NodeId {
@@ -44,9 +46,9 @@ impl Recipe for TwoPhaseCommit {
         let coordinator = coordinator(args);
         let time = |ms| time_above_zero().or(Span::from_millis(ms));
         let doc = "how long the coordinator waits for votes, and the others for its question, before they abort";
-        let timeout = args.field("timeout", time(2000), doc);
+        let timeout = args.field("timeout", time(2000).vary(&[r#""4s""#]), doc);
         let doc = "how often the coordinator says again what was not answered";
-        let retry = args.field("retry", time(500), doc);
+        let retry = args.field("retry", time(500).vary(&[r#""100ms""#, r#""250ms""#]), doc);
         TwoPhaseCommit {
             settings: TwoPhaseSettings {
                 coordinator,
@@ -96,9 +98,14 @@ impl Recipe for ThreePhaseCommit {
         ThreePhaseCommit {
             settings: ThreePhaseSettings {
                 coordinator,
-                timeout: args.field("timeout", timeout, doc),
+                timeout: args.field("timeout", timeout.vary(&[r#""1s""#]), doc),
             },
         }
+    }
+
+    fn excludes(&self, family: FaultFamily) -> Option<&'static str> {
+        (family == FaultFamily::Restarts)
+            .then_some("three-phase commit blocks once every node has been down")
     }
 
     fn layers(

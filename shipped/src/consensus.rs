@@ -13,8 +13,8 @@ use sim_core::kernel::time::Span;
 use super::bugs;
 use super::over::majority;
 use scenarios::format::{
-    About, Beginning, Cost, Fields, Mark, Messages, Resilience, one_of, time, time_above_zero,
-    whole,
+    About, Beginning, Cost, Fields, Form, Mark, Messages, Resilience, one_of, time,
+    time_above_zero, whole,
 };
 use scenarios::recipe::Recipe;
 
@@ -66,10 +66,22 @@ impl Recipe for Paxos {
 
     fn read(args: &mut Fields<'_>) -> Self {
         let doc = "who has proposed or voted, and heard of no decision for so long or a little longer, begins a ballot; longer each time";
-        let timeout = args.field("timeout", time_above_zero().or(Span::from_secs(1)), doc);
+        let timeout = args.field(
+            "timeout",
+            time_above_zero()
+                .or(Span::from_secs(1))
+                .vary(&[r#""200ms""#, r#""500ms""#]),
+            doc,
+        );
         let doc = "who is overtaken by a higher ballot waits up to so long before it begins another, longer each time; \
                    \"0ms\": it outbids it at once";
-        let backoff = args.field("backoff", time().or(Span::from_millis(50)), doc);
+        let backoff = args.field(
+            "backoff",
+            time()
+                .or(Span::from_millis(50))
+                .vary(&[r#""10ms""#, r#""200ms""#]),
+            doc,
+        );
         let mistakes = [PaxosBug::KeepsVotesInMemory, PaxosBug::IgnoresVotes];
         Paxos {
             settings: PaxosSettings {

@@ -2,7 +2,7 @@
 
 use sim_core::kernel::time::Span;
 
-use scenarios::format::{Fields, Mark, time_above_zero};
+use scenarios::format::{Fields, Form, Mark, time_above_zero};
 
 /// The mark of [`ExcludeOnTimeout`](protocols::detector::ExcludeOnTimeout).
 pub(super) const PROCESS_DETECTED: Mark = Mark {
@@ -14,5 +14,5 @@ pub(super) const PROCESS_DETECTED: Mark = Mark {
 pub(super) fn detect_every(args: &mut Fields<'_>) -> Span {
     let doc = "period of the failure detector: who does not answer within it is taken for crashed";
     let period = time_above_zero().or(Span::from_secs(1));
-    args.field("detect_every", period, doc)
+    args.field("detect_every", period.vary(&[r#""500ms""#]), doc)
 }

@@ -10,7 +10,9 @@ use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::time::Span;
 
 use super::crash_detection::PROCESS_DETECTED;
-use scenarios::format::{About, Fields, Mark, Messages, one_of, time, time_above_zero, whole};
+use scenarios::format::{
+    About, Fields, Form, Mark, Messages, one_of, time, time_above_zero, whole,
+};
 use scenarios::recipe::Recipe;
 
 const SECOND: Span = Span::from_secs(1);
@@ -44,7 +46,7 @@ impl Recipe for PerfectDetector {
         PerfectDetector {
             period: args.field(
                 "period",
-                time_above_zero().or(SECOND),
+                time_above_zero().or(SECOND).vary(&[r#""500ms""#]),
                 "how long a node has to answer; it must be longer than any round trip",
             ),
         }
@@ -83,9 +85,19 @@ impl Recipe for EventuallyPerfectDetector {
 
     fn read(args: &mut Fields<'_>) -> Self {
         let doc = "how long a node has to answer at first";
-        let period = args.field("period", time_above_zero().or(SECOND), doc);
+        let period = args.field(
+            "period",
+            time_above_zero()
+                .or(SECOND)
+                .vary(&[r#""100ms""#, r#""500ms""#]),
+            doc,
+        );
         let doc = "how much longer after each mistake; 0s: it learns nothing";
-        let step = args.field("step", time().or(SECOND), doc);
+        let step = args.field(
+            "step",
+            time().or(SECOND).vary(&[r#""500ms""#, r#""2s""#]),
+            doc,
+        );
         EventuallyPerfectDetector { period, step }
     }
 
@@ -122,7 +134,7 @@ impl Recipe for HeartbeatDetector {
             every: heartbeat_every(args),
             timeout: args.field(
                 "timeout",
-                time_above_zero().or(Span::from_secs(5)),
+                time_above_zero().or(Span::from_secs(5)).vary(&[r#""3s""#]),
                 "how long a node may be silent",
             ),
         }
@@ -144,6 +156,8 @@ pub struct PhiAccrualDetector {
 }
 
 impl Recipe for PhiAccrualDetector {
+    // One long gap between heartbeats raises the timeout without bound.
+    const WHILE_CALM: &'static [&'static str] = &["strong_completeness"];
     const ABOUT: About = About {
         name: "PhiAccrualDetector",
         what: "who is silent for improbably long is suspected",
@@ -160,17 +174,37 @@ impl Recipe for PhiAccrualDetector {
         let every = heartbeat_every(args);
         let doc = "what the gaps between heartbeats are taken for";
         let model = one_of([Model::Normal, Model::Exponential]).or(Model::Normal);
-        let model = args.field("model", model, doc);
+        let model = args.field(
+            "model",
+            model
+                .vary(&["Exponential"])
+                .forfeits(&["strong_completeness"]),
+            doc,
+        );
         let doc = "suspect if a heartbeat that comes later is as improbable as 1 in 10^phi";
-        let phi = args.field("phi", whole(1..=PHI_MAX).or(8), doc);
+        let phi = args.field("phi", whole(1..=PHI_MAX).or(8).vary(&["6", "12"]), doc);
         let doc = "from how many gaps it learns";
-        let window = args.field("window", whole(1..=WINDOW_MAX).or(1_000), doc);
+        let window = args.field(
+            "window",
+            whole(1..=WINDOW_MAX).or(1_000).vary(&["10", "100"]),
+            doc,
+        );
         let doc = "how many gaps it must have seen to go by them";
-        let samples = args.field("samples", whole(1..=WINDOW_MAX).or(3), doc);
+        let samples = args.field(
+            "samples",
+            whole(1..=WINDOW_MAX).or(3).vary(&["2", "10"]),
+            doc,
+        );
         let doc = "how long a node may be silent before that";
         let first = args.field("first", time_above_zero().or(Span::from_secs(5)), doc);
         let doc = "a pause on top that is acceptable whatever it has learned: without, gaps of equal length leave no patience";
-        let pause = args.field("pause", time().or(Span::from_millis(1)), doc);
+        let pause = args.field(
+            "pause",
+            time()
+                .or(Span::from_millis(1))
+                .vary(&[r#""100ms""#, r#""1s""#]),
+            doc,
+        );
         PhiAccrualDetector {
             every,
             settings: AccrualSettings {
@@ -194,5 +228,11 @@ impl Recipe for PhiAccrualDetector {
 
 fn heartbeat_every(args: &mut Fields<'_>) -> Span {
     let doc = "how often a node sends a heartbeat";
-    args.field("every", time_above_zero().or(SECOND), doc)
+    args.field(
+        "every",
+        time_above_zero()
+            .or(SECOND)
+            .vary(&[r#""250ms""#, r#""500ms""#]),
+        doc,
+    )
 }

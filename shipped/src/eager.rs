@@ -7,7 +7,7 @@ use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 
 use super::over::RELAY_SAVED_A_NODE;
-use scenarios::format::{About, Cost, Fields, Mark, Messages, flag, one_of};
+use scenarios::format::{About, Cost, Fields, Form, Mark, Messages, flag, one_of};
 use scenarios::recipe::Recipe;
 
 /// Parameters of `EagerMulticast`, as scenarios write them.
@@ -50,7 +50,7 @@ impl Recipe for EagerMulticast {
         let relay = args.field("relay", flag().or(true), doc);
         let originator = one_of([Originator::AtOnce, Originator::Literal]).or(Originator::AtOnce);
         let doc = "the originator delivers at once and sends once, or (as published) relays its own copy too";
-        let originator = args.field("originator", originator, doc);
+        let originator = args.field("originator", originator.vary(&["Literal"]), doc);
         EagerMulticast {
             relaying: if relay { Relaying::On } else { Relaying::Off },
             originator,

@@ -8,7 +8,9 @@ use sim_core::kernel::time::Span;
 
 use super::bugs;
 use super::over::NO_CRASH;
-use scenarios::format::{About, Cost, Fields, Mark, Messages, Resilience, node, one_of, time};
+use scenarios::format::{
+    About, Cost, Fields, Form, Mark, Messages, Resilience, node, one_of, time,
+};
 use scenarios::recipe::Recipe;
 
 const REFUSED: Mark = Mark {
@@ -19,7 +21,15 @@ const REFUSED: Mark = Mark {
 /// The parameter that all of them have.
 fn stay(args: &mut Fields<'_>) -> Stay {
     let doc = "how long a node stays inside, unless it is asked to leave before";
-    Stay::new(args.field("stay", time().or(Span::from_millis(10)), doc))
+    Stay::new(
+        args.field(
+            "stay",
+            time()
+                .or(Span::from_millis(10))
+                .vary(&[r#""0s""#, r#""1ms""#, r#""50ms""#]),
+            doc,
+        ),
+    )
 }
 
 /// What an entry costs among `n` that all ask each other: so many messages with each of the others.
@@ -97,7 +107,11 @@ impl Recipe for TokenRing {
     fn read(args: &mut Fields<'_>) -> Self {
         let stay = stay(args);
         let doc = "how long a node that does not want to enter keeps the token";
-        let rest = args.field("rest", time().or(Span::from_millis(1)), doc);
+        let rest = args.field(
+            "rest",
+            time().or(Span::from_millis(1)).vary(&[r#""5ms""#]),
+            doc,
+        );
         TokenRing { stay, rest }
     }
 
@@ -120,6 +134,7 @@ pub struct LamportExclusion {
 }
 
 impl Recipe for LamportExclusion {
+    const WHILE_CALM: &'static [&'static str] = &["request_order"];
     const ABOUT: About = About {
         name: "LamportExclusion",
         what: "a queue of all who want to enter, at each node",
@@ -162,6 +177,7 @@ pub struct RicartAgrawala {
 }
 
 impl Recipe for RicartAgrawala {
+    const WHILE_CALM: &'static [&'static str] = &["request_order"];
     const ABOUT: About = About {
         name: "RicartAgrawala",
         what: "who wants to enter asks all others",

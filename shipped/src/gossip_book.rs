@@ -12,7 +12,7 @@ use sim_core::kernel::random::Probability;
 use sim_core::kernel::text::Text;
 use sim_core::kernel::time::Span;
 
-use scenarios::format::{About, Fields, Mark, Messages, probability, time_above_zero, whole};
+use scenarios::format::{About, Fields, Form, Mark, Messages, probability, time_above_zero, whole};
 use scenarios::recipe::Recipe;
 
 const OVERBURDENED: Mark = Mark {
@@ -25,7 +25,11 @@ const PATIENCE: Span = Span::from_millis(200);
 
 fn fanout(args: &mut Fields<'_>) -> u32 {
     let fanout = whole(1..=1_000_000).or(3);
-    args.field("fanout", fanout, "how many others each node tells")
+    args.field(
+        "fanout",
+        fanout.vary(&["4", "6"]),
+        "how many others each node tells",
+    )
 }
 
 /// Parameters of `EagerProbabilistic`, as scenarios write them.
@@ -52,7 +56,11 @@ impl Recipe for EagerProbabilistic {
         let rounds = whole(1..=20).or(3);
         EagerProbabilistic {
             fanout: fanout(args),
-            rounds: args.field("rounds", rounds, "for how many rounds a copy travels"),
+            rounds: args.field(
+                "rounds",
+                rounds.vary(&["4"]),
+                "for how many rounds a copy travels",
+            ),
         }
     }
 
@@ -92,13 +100,19 @@ impl Recipe for LazyProbabilistic {
     fn read(args: &mut Fields<'_>) -> Self {
         let fanout = fanout(args);
         let doc = "for how many rounds a request is passed on";
-        let rounds = args.field("rounds", whole(1..=20).or(2), doc);
+        let rounds = args.field("rounds", whole(1..=20).or(2).vary(&["1", "3"]), doc);
         let half = Probability::ratio(1, 2).expect("a probability");
         let doc =
             "the probability with which a node keeps a message for others; 1 - alpha of the book";
-        let store = args.field("store", probability().or(half), doc);
+        let store = args.field("store", probability().or(half).vary(&["0.9", "1.0"]), doc);
         let doc = "how long a missing message is waited for";
-        let timeout = args.field("timeout", time_above_zero().or(PATIENCE), doc);
+        let timeout = args.field(
+            "timeout",
+            time_above_zero()
+                .or(PATIENCE)
+                .vary(&[r#""100ms""#, r#""50ms""#]),
+            doc,
+        );
         LazyProbabilistic {
             settings: LazySettings {
                 fanout,
@@ -140,7 +154,13 @@ impl Recipe for LazyPush {
     fn read(args: &mut Fields<'_>) -> Self {
         let fanout = fanout(args);
         let doc = "how long an answer is waited for before another is asked";
-        let timeout = args.field("timeout", time_above_zero().or(PATIENCE), doc);
+        let timeout = args.field(
+            "timeout",
+            time_above_zero()
+                .or(PATIENCE)
+                .vary(&[r#""100ms""#, r#""50ms""#]),
+            doc,
+        );
         LazyPush { fanout, timeout }
     }
 

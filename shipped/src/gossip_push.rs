@@ -7,7 +7,7 @@ use sim_core::kernel::port::{FairLoss, Link};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 
-use scenarios::format::{About, Fields, Messages, number, one_of};
+use scenarios::format::{About, Fields, Form, Messages, number, one_of};
 use scenarios::recipe::Recipe;
 
 /// Parameters of `PushGossip`, as scenarios write them.
@@ -37,7 +37,11 @@ impl Recipe for PushGossip {
 
     fn read(args: &mut Fields<'_>) -> Self {
         let doc = "how many others each node tells; a fixed one is rounded to a whole number";
-        let fanout = args.field("fanout", number(0.0..=4_000.0).or(3.0), doc);
+        let fanout = args.field(
+            "fanout",
+            number(0.0..=4_000.0).or(3.0).vary(&["4", "6"]),
+            doc,
+        );
         let draw = one_of([Draw::Fixed, Draw::Random]).or(Draw::Fixed);
         let doc =
             "always as many others, or each other with the same probability, `fanout` on average";

@@ -11,7 +11,7 @@ use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 use sim_core::kernel::time::Span;
 
-use scenarios::format::{About, Fields, Messages, one_of, time_above_zero, whole};
+use scenarios::format::{About, Fields, Form, Messages, one_of, time_above_zero, whole};
 use scenarios::recipe::Recipe;
 
 /// How long a round takes, unless a scenario says otherwise.
@@ -31,7 +31,11 @@ impl RoundSettings {
         use Decisions::{Asynchronous, Immediate, Snapshot};
         let decisions = one_of([Snapshot, Immediate, Asynchronous]).or(Snapshot);
         let doc = "what is known: when the round began, or at the moment of a contact (which then is a random one); Asynchronous: the same, without common rounds, each node making a contact once a period on average";
-        let decisions = args.field("decisions", decisions, doc);
+        let decisions = args.field(
+            "decisions",
+            decisions.vary(&["Immediate", "Asynchronous"]),
+            doc,
+        );
         RoundSettings { period, decisions }
     }
 
@@ -43,7 +47,11 @@ impl RoundSettings {
 fn contact(args: &mut Fields<'_>) -> Contact {
     let contact = one_of([Contact::Push, Contact::Pull, Contact::PushPull]).or(Contact::Push);
     let doc = "who tells whom: whoever makes the contact, whoever is asked, or both";
-    args.field("contact", contact, doc)
+    args.field(
+        "contact",
+        contact.vary(&["Pull", "PushPull"]).forfeits(&["quiescent"]),
+        doc,
+    )
 }
 
 /// Parameters of `RumorMongering`, as scenarios write them.
@@ -54,6 +62,8 @@ pub struct RumorMongering {
 }
 
 impl Recipe for RumorMongering {
+    // A node drops a rumor only after feedback, which crashed nodes never send.
+    const WHILE_CALM: &'static [&'static str] = &["quiescent"];
     const ABOUT: About = About {
         name: "RumorMongering",
         what: "tell a rumour until too many knew it",
@@ -73,9 +83,9 @@ impl Recipe for RumorMongering {
         use Interest::{Accumulate, Coin, Reset};
         let interest = one_of([Coin, Accumulate, Reset]).or(Reset);
         let doc = "it is dropped with probability 1/k each time, at k in all, or at k in a row";
-        let interest = args.field("interest", interest, doc);
+        let interest = args.field("interest", interest.vary(&["Coin", "Accumulate"]), doc);
         let doc = "how much has to count against a rumour";
-        let k = args.field("k", whole(1..=1_000_000).or(2), doc);
+        let k = args.field("k", whole(1..=1_000_000).or(2).vary(&["3", "5"]), doc);
         RumorMongering {
             settings: RumorSettings {
                 contact,
@@ -124,7 +134,7 @@ impl Recipe for AntiEntropy {
         let contact = contact(args);
         let exchange = one_of([Exchange::Digest, Exchange::State]).or(Exchange::Digest);
         let doc = "what is sent: names, and then what is missing; or all that is known";
-        let exchange = args.field("exchange", exchange, doc);
+        let exchange = args.field("exchange", exchange.vary(&["State"]), doc);
         let doc = "a node that has heard nothing new for so many rounds makes no more contacts; it always does if this is left out";
         let patience = args.optional("patience", whole(1..=1_000_000), doc);
         AntiEntropy {

@@ -13,7 +13,8 @@ use sim_core::kernel::time::Span;
 use super::partitioned_log::{Log, PartitionedLog, check_record};
 use super::queue::{ALL_COME_BACK, MANY};
 use scenarios::format::{
-    About, Beginning, Fields, Mark, Messages, Resilience, flag, one_of, time_above_zero, whole,
+    About, Beginning, FaultFamily, Fields, Form, Mark, Messages, Resilience, flag, one_of,
+    time_above_zero, whole,
 };
 use scenarios::recipe::Recipe;
 
@@ -118,7 +119,7 @@ impl Recipe for InSyncReplicas {
         let doc =
             "a broker that has not caught up with the leader for so long is in sync no longer";
         let lag = time_above_zero().or(Span::from_secs(30));
-        let lag_max = args.field("lag_max", lag, doc);
+        let lag_max = args.field("lag_max", lag.vary(&[r#""1s""#, r#""3s""#]), doc);
         let doc = "how long a broker collects what it has to write, and answers before it is on the disk; without it, it writes each record \
                    before it answers";
         let flush = args.optional("flush", time_above_zero(), doc);
@@ -176,6 +177,11 @@ impl Recipe for InSyncReplicas {
             node if self.takes_requests(node) => "producer",
             _ => "consumer",
         }
+    }
+
+    fn excludes(&self, family: FaultFamily) -> Option<&'static str> {
+        (family == FaultFamily::Crashes && !self.server.unclean)
+            .then_some("no leader can be elected until the last in-sync replica restarts")
     }
 
     fn layers(

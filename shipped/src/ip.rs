@@ -9,7 +9,7 @@ use sim_core::kernel::text::Text;
 use sim_core::kernel::time::Span;
 
 use scenarios::format::{
-    About, Beginning, Cost, Fields, Mark, Messages, one_named, time_above_zero, whole,
+    About, Beginning, Cost, Fields, Form, Mark, Messages, one_named, time_above_zero, whole,
 };
 use scenarios::recipe::Recipe;
 
@@ -80,9 +80,15 @@ impl Recipe for IpMulticast {
         ]);
         let repair = repair.or(Repair::Nacks(Repairers::Caster));
         let doc = "receivers ask the caster for what they lack, or each other too, or acknowledge what they have";
-        let repair = args.field("repair", repair, doc);
+        let repair = args.field("repair", repair.vary(&["Peers", "Acks"]), doc);
         let doc = "how long is waited before a message is repeated or asked for; how often a caster tells its last number";
-        let every = args.field("every", time_above_zero().or(Span::from_secs(1)), doc);
+        let every = args.field(
+            "every",
+            time_above_zero()
+                .or(Span::from_secs(1))
+                .vary(&[r#""200ms""#, r#""500ms""#]),
+            doc,
+        );
         let doc = "how many of the last messages of a caster can be sent again";
         let history = args.field("history", whole(1..=1_024).or(256), doc);
         IpMulticast {

@@ -7,8 +7,8 @@ use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::time::Span;
 
 use scenarios::format::{
-    About, Code, Fields, Mark, Messages, Problem, Resilience, flag, node, time, time_above_zero,
-    whole,
+    About, Beginning, Code, FaultFamily, Fields, Form, Mark, Messages, Problem, Resilience, flag,
+    node, time, time_above_zero, whole,
 };
 use scenarios::recipe::Recipe;
 
@@ -19,6 +19,7 @@ pub struct LeaseManager {
 }
 
 impl Recipe for LeaseManager {
+    const CRASH_RECOVERY: bool = true;
     const ABOUT: About = About {
         name: "LeaseManager",
         what: "one holder at a time, until its lease ends",
@@ -48,6 +49,7 @@ impl Recipe for LeaseManager {
             what: "a message made no sense to who received it",
         },
     ];
+    const BEGINNING: Beginning = Beginning::PATIENT;
     type Port = Lease;
     type Message = Message;
     type Links = Perfect;
@@ -65,7 +67,7 @@ impl Recipe for LeaseManager {
             args.report(problem.label(format!("as long as the term, {term}, or longer")));
         }
         let queue = whole(1..=1_000_000).or(64);
-        let queue_max = args.field("queue", queue, "how many may wait");
+        let queue_max = args.field("queue", queue.vary(&["1", "2"]), "how many may wait");
         let doc = "a grant lasts until a time on wall clocks, which have to agree; else each counts the term on its monotonic clock";
         let by_wall_clock = args.field("wall_clock", flag().or(false), doc);
         let doc = "the manager frees the lease only for who holds it";
@@ -93,6 +95,26 @@ impl Recipe for LeaseManager {
                 (0, manager - 1)
             },
         })
+    }
+
+    fn excludes(&self, family: FaultFamily) -> Option<&'static str> {
+        let Settings {
+            term,
+            margin,
+            by_wall_clock,
+            ..
+        } = self.settings;
+        match family {
+            FaultFamily::Pauses => Some("a paused holder can outlive its lease"),
+            FaultFamily::Clocks if by_wall_clock => {
+                Some("`wall_clock` assumes synchronized clocks")
+            }
+            // A search makes each clock up to 10% fast or slow.
+            FaultFamily::Clocks if margin.saturating_mul(5) < term => {
+                Some("the injected drift would exceed `margin`")
+            }
+            _ => None,
+        }
     }
 
     fn layers(

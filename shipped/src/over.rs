@@ -2,13 +2,13 @@
 
 use protocols::multicast::MulticastKind;
 
-use scenarios::format::{Cost, Fields, Mark, Resilience, one_of};
+use scenarios::format::{Cost, Fields, Form, Mark, Resilience, one_of};
 
 /// Reads it.
 pub fn over(args: &mut Fields<'_>, default: MulticastKind) -> MulticastKind {
     use MulticastKind::{BestEffort, Eager, MajorityAck};
     let over = one_of([BestEffort, Eager, MajorityAck]).or(default);
-    args.field("over", over, "the multicast below")
+    args.field("over", over.vary(&["Eager"]), "the multicast below")
 }
 
 /// How many faulty processes it bears: the only one that needs a majority says so.

@@ -18,11 +18,13 @@ use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 use sim_core::kernel::time::Span;
 
-use super::queue::{ALL_COME_BACK, BROKER, MANY, accepted, batching, consumers, producer, role};
+use super::queue::{
+    ALL_COME_BACK, BROKER, MANY, NEED_IDEMPOTENCE, accepted, batching, consumers, producer, role,
+};
 use scenarios::body;
 use scenarios::format::{
-    About, Beginning, Code, Fields, Mark, Messages, Problem, Resilience, flag, law, one_of, size,
-    structure, time, time_above_zero, whole,
+    About, Beginning, Code, Fields, Form, Mark, Messages, Problem, Resilience, flag, law, one_of,
+    size, structure, time, time_above_zero, whole,
 };
 use scenarios::recipe::Recipe;
 
@@ -119,12 +121,26 @@ impl Log {
             first: NodeId(consumers.start),
         };
         let doc = "how many partitions the log has; each is read by one consumer";
-        let partitions = args.field("partitions", whole(1..=10_000).or(4), doc);
+        let partitions = args.field(
+            "partitions",
+            whole(1..=10_000).or(4).vary(&["1", "2", "8"]),
+            doc,
+        );
         let spread = one_of([Spread::ByKey, Spread::RoundRobin]).or(Spread::ByKey);
         let doc = "which partition a record comes to: that of its key, or each in turn";
-        let spread = args.field("spread", spread, doc);
+        let spread = args.field(
+            "spread",
+            spread
+                .vary(&["RoundRobin"])
+                .forfeits(&["key_order", "exact_counts"]),
+            doc,
+        );
         let doc = "a record that a producer sends again is not appended again";
-        let idempotent = args.field("idempotent", flag().or(true), doc);
+        let idempotent = args.field(
+            "idempotent",
+            flag().or(true).vary(&["false"]).forfeits(NEED_IDEMPOTENCE),
+            doc,
+        );
         let durability = if has_replicas {
             Durability::OnDisk
         } else {
@@ -137,31 +153,37 @@ impl Log {
             Commit::AfterProcessing,
             Commit::WithResult,
         ];
-        let commit = args.field("commit", one_of(commit).or(Commit::AfterProcessing), doc);
+        let commit = args.field(
+            "commit",
+            one_of(commit)
+                .or(Commit::AfterProcessing)
+                .vary(&["WithResult"]),
+            doc,
+        );
         let doc = "where a group begins to read that has no offset, or whose offset retention has deleted: at the first record that is there, behind \
                    the last one, or nowhere, so that its consumers stop";
         let reset = one_of([Reset::Earliest, Reset::Latest, Reset::None]).or(Reset::Earliest);
         let reset = args.field("offset_reset", reset, doc);
         let doc = "consumers count the records of each key: on their own disks, or in one write with the offset if results are written there";
-        let counts = args.field("counts", flag().or(false), doc);
+        let counts = args.field("counts", flag().or(false).vary(&["true"]), doc);
         let doc = "how many records a consumer gets at once, at the most";
-        let batch = args.field("batch", whole(1..=MANY).or(10), doc);
+        let batch = args.field("batch", whole(1..=MANY).or(10).vary(&["1", "2"]), doc);
         let doc = "a consumer that has said nothing for so long loses its partitions; it says something three times as often";
         let session = time_above_zero().or(Span::from_secs(9));
-        let session = args.field("session", session, doc);
+        let session = args.field("session", session.vary(&[r#""1s""#, r#""3s""#]), doc);
         let doc = "a consumer that works for so long at the records that it got at once loses its partitions, though it says that it is there; \
                    without it, it does not";
         let poll_max = args.optional("poll_max", time_above_zero(), doc);
         let doc = "what becomes of partitions when the group changes: all are given out anew, or only so many change hands as have to";
         let rebalance = one_of([Rebalance::Eager, Rebalance::Cooperative]).or(Rebalance::Eager);
-        let rebalance = args.field("rebalance", rebalance, doc);
+        let rebalance = args.field("rebalance", rebalance.vary(&["Cooperative"]), doc);
         // Consumers of a log with replicas speak to its brokers only.
         let (events, answer) = if has_replicas {
             (Events::Fat, Body(0))
         } else {
             let doc = "what a record holds: all that a consumer needs, or only what it has to ask the producer about";
             let ways = one_of([Events::Fat, Events::Thin]).or(Events::Fat);
-            let events = args.field("events", ways, doc);
+            let events = args.field("events", ways.vary(&["Thin"]), doc);
             let doc = "how large the answer of a producer is that a consumer asks; without it, no more than a few words";
             (events, body(args, "answer", doc))
         };
@@ -176,14 +198,20 @@ impl Log {
         }
         let doc = "how long a consumer processes a record; without it, no time";
         // A law that cannot be is reported where it is read.
-        let work = args.optional("work", law(), doc);
+        let work = args.optional("work", law().vary(&[r#"Uniform("0s", "20ms")"#]), doc);
         let work = work.and_then(|law| law.sampler().ok());
         let doc = "when the broker deletes records; without it, never";
-        let retention = args.optional("retention", structure(retention), doc);
+        let retention = args.optional(
+            "retention",
+            structure(retention)
+                .vary(&[r#"(time: "100ms", keep_unread: true)"#, "(compact: true)"])
+                .forfeits(&["every_record_replayed"]),
+            doc,
+        );
         let doc = "how many bytes the records of the log may take; a producer is refused what does not fit; without it, any number";
         let disk = args.optional("disk", size(), doc);
         let doc = "how many records of a partition may wait to be read; a producer is refused one more; without it, any number";
-        let backlog = args.optional("backlog", whole(1..=MANY), doc);
+        let backlog = args.optional("backlog", whole(1..=MANY).vary(&["1", "3"]), doc);
         let batching = batching(args);
         Log {
             broker: BrokerSettings {

@@ -13,7 +13,7 @@ use sim_core::kernel::time::Span;
 use super::bugs;
 use super::byzantine::{SECRET, bears, quorums};
 use scenarios::format::{
-    About, Fields, Mark, Messages, Resilience, one_of, time_above_zero, whole,
+    About, Fields, Form, Mark, Messages, Resilience, one_of, time_above_zero, whole,
 };
 use scenarios::recipe::Recipe;
 
@@ -65,9 +65,19 @@ impl Recipe for Pbft {
     fn read(args: &mut Fields<'_>) -> Self {
         let quorums = quorums(args);
         let doc = "if a command takes longer, all others are told of it; if it takes twice as long, another primary takes over";
-        let timeout = args.field("timeout", time_above_zero().or(Span::from_millis(500)), doc);
+        let timeout = args.field(
+            "timeout",
+            time_above_zero()
+                .or(Span::from_millis(500))
+                .vary(&[r#""100ms""#, r#""250ms""#]),
+            doc,
+        );
         let doc = "after how many commands the log before them is forgotten";
-        let checkpoint_every = args.field("checkpoint_every", whole(1..=1_000_u64).or(10), doc);
+        let checkpoint_every = args.field(
+            "checkpoint_every",
+            whole(1..=1_000_u64).or(10).vary(&["1", "2", "5"]),
+            doc,
+        );
         let scheme = one_of([Scheme::Symbolic, Scheme::Ed25519]).or(Scheme::Symbolic);
         let doc = "a code that only its signer makes here, which is fast; or real signatures";
         let scheme = args.field("signatures", scheme, doc);

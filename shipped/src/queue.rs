@@ -18,9 +18,10 @@ use sim_core::kernel::random::Probability;
 use sim_core::kernel::time::Span;
 
 use scenarios::body;
+use scenarios::family::Family;
 use scenarios::format::{
-    self, About, Beginning, Code, Fields, Mark, Messages, Problem, Resilience, flag, law, one_of,
-    probability, size, structure, time, time_above_zero, whole,
+    self, About, Beginning, Code, Fields, Form, Mark, Messages, Problem, Resilience, Variation,
+    flag, law, one_of, probability, size, structure, time, time_above_zero, whole,
 };
 use scenarios::recipe::Recipe;
 
@@ -47,6 +48,19 @@ pub(super) const ALL_COME_BACK: Resilience = Resilience {
     rule: "none may stay away",
     among: Resilience::ANYBODY,
 };
+
+/// The properties that require every message to be processed.
+const CONSUMED: &[&str] = &["no_lost_message", "no_lost_event", "every_reply_received"];
+
+/// The properties that need an idempotent broker. Without one, retries can also enqueue copies faster than they are consumed.
+pub(super) const NEED_IDEMPOTENCE: &[&str] = &[
+    "no_duplicate_effect",
+    "key_order",
+    "partition_order",
+    "exact_counts",
+    "every_publish_answered",
+    "every_reply_received",
+];
 
 /// More of anything is taken for a mistake.
 pub(super) const MANY: u32 = 1_000_000;
@@ -88,7 +102,12 @@ pub(super) fn accepted(args: &mut Fields<'_>) -> Durability {
 /// Whether they send several messages at once.
 pub(super) fn batching(args: &mut Fields<'_>) -> Option<Batching> {
     let doc = "producers send several messages at once; without it, each by itself";
-    args.optional("batching", structure(format::batching), doc)
+    args.optional(
+        "batching",
+        structure(format::batching)
+            .vary(&[r#"(messages: 2, linger: "20ms")"#, r#"(linger: "5ms")"#]),
+        doc,
+    )
 }
 
 /// How producers hand their messages over.
@@ -108,9 +127,15 @@ fn producer_that<const N: usize>(
     ways: [Announce; N],
 ) -> ProducerSettings {
     let doc = "how long a producer waits for an answer before it sends a message again";
-    let retry = args.field("retry", time_above_zero().or(Span::from_secs(1)), doc);
+    let retry = args.field(
+        "retry",
+        time_above_zero()
+            .or(Span::from_secs(1))
+            .vary(&[r#""200ms""#, r#""500ms""#]),
+        doc,
+    );
     let doc = "how many messages of a producer may be unanswered at once; without it, any number";
-    let in_flight = args.optional("in_flight", whole(1..=MANY), doc);
+    let in_flight = args.optional("in_flight", whole(1..=MANY).vary(&["1", "2", "4"]), doc);
     ProducerSettings {
         broker: BROKER,
         mirror: None,
@@ -126,6 +151,8 @@ fn producer_that<const N: usize>(
 }
 
 impl Recipe for Queue {
+    // After a visibility timeout, a consumer may still hold a message that the broker no longer counts.
+    const WHILE_CALM: &'static [&'static str] = &["bounded_buffer"];
     const CRASH_RECOVERY: bool = true;
     const ABOUT: About = About {
         name: "Queue",
@@ -229,7 +256,11 @@ impl Recipe for Queue {
         let accepted = args.field("accepted", one_of(ways).or(Accepted::OnDisk), doc);
         let doc = "how long the broker collects what it has to write, to write it at once; without it, it writes each message by \
                    itself, and those in memory never";
-        let flush = args.optional("flush", time_above_zero(), doc);
+        let flush = args.optional(
+            "flush",
+            time_above_zero().vary(&[r#""1ms""#, r#""20ms""#]),
+            doc,
+        );
         let doc = "the broker passes messages on to whoever is there, and does not keep them";
         let transient = args.field("transient", flag().or(false), doc);
         let waits = [
@@ -240,28 +271,50 @@ impl Recipe for Queue {
         ];
         let doc = "how long a producer waits, and sends a message again: not at all, or until the broker has it, a consumer has it, or \
                    a consumer has processed it";
-        let waits = args.field("waits", one_of(waits).or(Waits::UntilAccepted), doc);
+        let waits = args.field(
+            "waits",
+            one_of(waits)
+                .or(Waits::UntilAccepted)
+                .vary(&["UntilDelivered", "UntilProcessed"]),
+            doc,
+        );
         let acknowledge = one_of([Acknowledge::AfterProcessing, Acknowledge::OnReceipt])
             .or(Acknowledge::AfterProcessing);
         let doc = "when a consumer tells the broker that a message is done";
-        let acknowledge = args.field("acknowledge", acknowledge, doc);
+        let acknowledge = args.field(
+            "acknowledge",
+            acknowledge.vary(&["OnReceipt"]).forfeits(CONSUMED),
+            doc,
+        );
         let doc = "a message that is not acknowledged in this time is delivered again";
         let visibility = time_above_zero().or(Span::from_secs(30));
-        let visibility = args.field("visibility", visibility, doc);
+        let visibility = args.field("visibility", visibility.vary(&[r#""1s""#, r#""5s""#]), doc);
         let doc = "how often the broker asks consumers with messages whether they are there; who misses two questions loses them; \
                    without it, it does not ask";
-        let heartbeat = args.optional("heartbeat", time_above_zero(), doc);
+        let heartbeat = args.optional(
+            "heartbeat",
+            time_above_zero().vary(&[r#""200ms""#, r#""1s""#]),
+            doc,
+        );
         let doc = "after so many attempts that failed a message is a dead letter; without it, it is tried for ever";
-        let attempts = args.optional("attempts", whole(1..=MANY), doc);
+        let attempts = args.optional(
+            "attempts",
+            whole(1..=MANY).vary(&["1", "3"]).forfeits(CONSUMED),
+            doc,
+        );
         let doc = "a message that a producer sends again is not put into the queue again";
-        let idempotent = args.field("idempotent", flag().or(true), doc);
+        let idempotent = args.field(
+            "idempotent",
+            flag().or(true).vary(&["false"]).forfeits(NEED_IDEMPOTENCE),
+            doc,
+        );
         let doc =
             "how large a message may be; the broker refuses larger ones; without it, any size";
         let size_max = args.optional("size_max", size(), doc);
         let doc = "how many messages a consumer may have at once, as long as it has not acknowledged them; without it, any number";
-        let prefetch = args.optional("prefetch", whole(1..=MANY), doc);
+        let prefetch = args.optional("prefetch", whole(1..=MANY).vary(&["1", "2", "10"]), doc);
         let doc = "how many messages a queue holds; without it, any number";
-        let messages = args.optional("limit", whole(1..=MANY), doc);
+        let messages = args.optional("limit", whole(1..=MANY).vary(&["1", "3"]), doc);
         let doc = "how many bytes the messages of a queue may take; without it, any number";
         let bytes = args.optional("limit_bytes", size(), doc);
         let doc = "what becomes of one more: it is refused, or the oldest ones make room for it";
@@ -269,29 +322,43 @@ impl Recipe for Queue {
         let overflow = args.field("overflow", overflow, doc);
         let doc = "which messages stay in order, so that the next one waits until the one before is done: none, those with the same key, or all";
         let order = one_of([Order::Off, Order::ByKey, Order::Total]).or(Order::Off);
-        let order = args.field("order", order, doc);
+        let order = args.field("order", order.vary(&["ByKey", "Total"]), doc);
         let doc = "how long a consumer processes a message; without it, no time";
         // A law that cannot be is reported where it is read.
-        let work = args.optional("work", law(), doc);
+        let work = args.optional("work", law().vary(&[r#"Uniform("0s", "20ms")"#]), doc);
         let work = work.and_then(|law| law.sampler().ok());
         let doc = "how likely an attempt to process a message is to fail";
-        let failure = args.field("failure", probability().or(Probability::NEVER), doc);
+        let failure = args.field(
+            "failure",
+            probability().or(Probability::NEVER).vary(&["0.2"]),
+            doc,
+        );
         let doc = "consumers write down what they have processed, in one write with its effect, and do not process it again";
-        let inbox = args.field("inbox", flag().or(false), doc);
+        let inbox = args.field("inbox", flag().or(false).vary(&["true"]), doc);
         let doc = "what a consumer does with a message of a version (`headers: [\"version=2\"]`) that its release does not know: take it for done, \
                    fail, or stop until it is started again, which is the next release; without it, consumers know all";
         let unknown = one_of([Unknown::Drop, Unknown::Fail, Unknown::Stop]);
         let unknown = args.optional("unknown", unknown, doc);
         let doc = "what a message holds: all that a consumer needs, or only what it has to ask the producer about";
         let events = one_of([Events::Fat, Events::Thin]).or(Events::Fat);
-        let events = args.field("events", events, doc);
+        let events = args.field("events", events.vary(&["Thin"]), doc);
         let doc = "how large the answer of a producer is that a consumer asks; without it, no more than a few words";
         let answer = body(args, "answer", doc);
         let doc = "consumers ask the broker for each message, and if there is none, again after this time; without it, it sends them \
                    messages by itself";
-        let polls = args.optional("poll", time_above_zero(), doc);
+        let polls = args.optional(
+            "poll",
+            time_above_zero()
+                .vary(&[r#""50ms""#, r#""200ms""#])
+                .forfeits(&["quiescent"]),
+            doc,
+        );
         let doc = "the broker waits for a message so long before it says that there is none";
-        let poll_wait = args.field("poll_wait", time().or(Span::ZERO), doc);
+        let poll_wait = args.field(
+            "poll_wait",
+            time().or(Span::ZERO).vary(&[r#""100ms""#]),
+            doc,
+        );
         let batching = batching(args);
         let ways = [
             Announce::Outbox,
@@ -474,6 +541,17 @@ impl Recipe for Queue {
             true if self.producer.database.is_some() => "database",
             true => "mirror",
             false => role(node, self.queues.consumers),
+        }
+    }
+
+    fn sample_operations(&self, _: &[Req<Self::Port>]) -> &'static [Variation] {
+        // A broker with named queues drops an unroutable message unless it is mandatory.
+        const ROUTED: &[Variation] = &[Variation::of(&[
+            r#"Publish(key: "extra", mandatory: true)"#,
+        ])];
+        match self.queues.routes {
+            Some(_) => ROUTED,
+            None => Self::Port::SAMPLE_OPERATIONS,
         }
     }
 

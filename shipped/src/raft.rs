@@ -1,7 +1,7 @@
 //! `Raft`: a replicated log.
 
 use protocols::raft::{Bug, Message, Raft as Layer, Reads, Settings};
-use protocols::replicated_log::ReplicatedLog;
+use protocols::replicated_log::{Demand, ReplicatedLog};
 use protocols::request_ids::{Identified, RequestIds};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link};
@@ -11,9 +11,10 @@ use sim_core::kernel::time::Span;
 
 use super::bugs;
 use super::over::majority;
+use scenarios::family::Family;
 use scenarios::format::{
-    About, Beginning, Code, Fields, Mark, Messages, Problem, Resilience, flag, one_of,
-    time_above_zero, whole,
+    About, Beginning, Code, Fields, Form, Mark, Messages, Problem, Resilience, Variation, flag,
+    one_of, time_above_zero, whole,
 };
 use scenarios::recipe::Recipe;
 
@@ -32,7 +33,7 @@ impl Recipe for Raft {
         source: "Ongaro, Ousterhout 2014",
         layers: &["Raft"],
     };
-    const WARNINGS: &'static [&'static str] = &["change_postponed"];
+    const WARNINGS: &'static [&'static str] = &["change_postponed", "membership_changed"];
     const MARKS: &'static [Mark] = &MARKS;
     const BEGINNING: Beginning = Beginning::PATIENT;
     type Port = ReplicatedLog<Text>;
@@ -55,6 +56,20 @@ impl Recipe for Raft {
         Some(majority(self.settings.members.unwrap_or(nodes)))
     }
 
+    /// Only a member is guaranteed to reach the leader, and a membership change can leave no live majority.
+    fn sample_operations(&self, workload: &[Demand<Text>]) -> &'static [Variation] {
+        const COMMANDS: Variation = <ReplicatedLog<Text> as Family>::SAMPLE_OPERATIONS[0];
+        const CHANGES: Variation =
+            Variation::of(&["Add({node})", "Remove({node})"]).forfeits(&["no_lost_command"]);
+        const WITH_ALL_MEMBERS: &[Variation] = &[COMMANDS, CHANGES];
+        const WITH_NON_MEMBERS: &[Variation] = &[COMMANDS.forfeits(&["no_lost_command"]), CHANGES];
+        let removes = workload.iter().any(|it| matches!(it, Demand::Remove(_)));
+        match removes || self.settings.members.is_some() {
+            true => WITH_NON_MEMBERS,
+            false => WITH_ALL_MEMBERS,
+        }
+    }
+
     fn layers(
         self,
         _: NodeId,
@@ -64,7 +79,7 @@ impl Recipe for Raft {
 }
 
 /// What it marks.
-pub const MARKS: [Mark; 7] = [
+pub const MARKS: [Mark; 8] = [
     Mark {
         name: "election",
         what: "a node heard of no leader, and became a candidate",
@@ -93,13 +108,17 @@ pub const MARKS: [Mark; 7] = [
         name: "raft_message_refused",
         what: "a message between members made no sense",
     },
+    Mark {
+        name: "membership_changed",
+        what: "the leader appended a membership change",
+    },
 ];
 
 /// How Raft runs, whoever its members are.
 pub fn settings(f: &mut Fields<'_>) -> Settings {
     let ms = |ms| time_above_zero().or(Span::from_millis(ms));
     let doc = "a follower that hears of no leader for so long wants to lead, but waits a little longer ..";
-    let election_min = f.field("timeout", ms(150), doc);
+    let election_min = f.field("timeout", ms(150).vary(&[r#""200ms""#, r#""300ms""#]), doc);
     let doc = ".. up to this, drawn each time; twice the timeout, if it is not written";
     let election_max = f.optional("timeout_max", time_above_zero(), doc);
     let election_max = election_max.unwrap_or(election_min.saturating_mul(2));
@@ -113,19 +132,19 @@ pub fn settings(f: &mut Fields<'_>) -> Settings {
         f.report(problem.label(format!("shorter than {election_min}")));
     }
     let doc = "how often a leader says that it is there";
-    let heartbeat = f.field("heartbeat", ms(50), doc);
+    let heartbeat = f.field("heartbeat", ms(50).vary(&[r#""20ms""#, r#""40ms""#]), doc);
     let doc =
         "who wants to lead asks first whether it would be elected, and begins a new term only then";
-    let pre_vote = f.field("pre_vote", flag().or(true), doc);
+    let pre_vote = f.field("pre_vote", flag().or(true).vary(&["false"]), doc);
     let doc = "a leader that hears from no majority steps down, and who hears from a leader elects no other";
-    let check_quorum = f.field("check_quorum", flag().or(true), doc);
+    let check_quorum = f.field("check_quorum", flag().or(true).vary(&["false"]), doc);
     let many = |many| whole(1..=1_000_000).or(many);
     let doc = "how many entries a message has at the most";
-    let batch = f.field("batch", many(64), doc);
+    let batch = f.field("batch", many(64).vary(&["1", "2"]), doc);
     let doc = "how many entries are sent before the first of them is acknowledged (pipelining)";
-    let window = f.field("window", many(1024), doc);
+    let window = f.field("window", many(1024).vary(&["1", "2", "8"]), doc);
     let doc = "how many bytes of a snapshot a message has at the most";
-    let piece = f.field("piece", many(16_384), doc);
+    let piece = f.field("piece", many(16_384).vary(&["16", "64"]), doc);
     let doc = "a mistake to be made, as people have made it";
     Settings {
         members: None,

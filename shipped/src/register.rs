@@ -6,12 +6,15 @@ use protocols::register::{
     QuorumSettings, Register, Stamping, Update,
 };
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::port::{FairLoss, Link, Perfect};
+use sim_core::kernel::port::{FairLoss, Link, Perfect, Req};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 
 use super::over::majority;
-use scenarios::format::{About, Fields, Mark, Messages, Resilience, flag, one_of, whole};
+use scenarios::family::Family;
+use scenarios::format::{
+    About, FaultFamily, Fields, Form, Mark, Messages, Resilience, Variation, flag, one_of, whole,
+};
 use scenarios::recipe::Recipe;
 
 /// Parameters of `LastWriterWins`, as scenarios write them.
@@ -56,8 +59,13 @@ impl Recipe for LastWriterWins {
         let stamps = one_of([Wall, Hybrid, Versions]).or(Wall);
         let doc = "what tells which write is newer: wall clocks, hybrid logical clocks, or version vectors";
         LastWriterWins {
-            stamps: args.field("stamps", stamps, doc),
+            stamps: args.field("stamps", stamps.vary(&["Hybrid"]), doc),
         }
+    }
+
+    fn excludes(&self, family: FaultFamily) -> Option<&'static str> {
+        (family == FaultFamily::Clocks && self.stamps == Stamping::Wall)
+            .then_some("wall-clock timestamps assume synchronized clocks")
     }
 
     fn layers(
@@ -137,6 +145,14 @@ impl Recipe for QuorumRegister {
             faulty: majority.faulty.min(nodes.saturating_sub(largest)),
             ..majority
         })
+    }
+
+    fn sample_operations(&self, _: &[Req<Self::Port>]) -> &'static [Variation] {
+        const READS: &[Variation] = &[Variation::of(&["Read"])];
+        match self.settings.one_writer {
+            true => READS,
+            false => Self::Port::SAMPLE_OPERATIONS,
+        }
     }
 
     fn layers(

@@ -14,8 +14,8 @@ use super::raft::{MARKS as OF_RAFT, settings};
 use super::rpc_fields::{idempotency, patience};
 use scenarios::Services;
 use scenarios::format::{
-    About, Beginning, Code, Fields, Mark, Messages, Problem, Resilience, one_of, structure, time,
-    whole,
+    About, Beginning, Code, FaultFamily, Fields, Form, Mark, Messages, Problem, Resilience, one_of,
+    structure, time, whole,
 };
 use scenarios::recipe::Recipe;
 
@@ -89,7 +89,11 @@ impl Recipe for ReplicatedService {
             what: "a message made no sense to who received it",
         },
     ];
-    const BEGINNING: Beginning = Beginning::PATIENT;
+    // `no_lost_call` holds only while the client keeps retrying.
+    const BEGINNING: Beginning = Beginning {
+        parameters: "retries: 1000",
+        ..Beginning::PATIENT
+    };
     type Port = Rpc<Services>;
     type Message =
         Either<LogMessage<Commit<Request>>, Message<Request, <Services as Service>::Reply>>;
@@ -108,12 +112,16 @@ impl Recipe for ReplicatedService {
         let policy = patience(args, &usual);
         let retention = idempotency(args);
         let doc = "after how many entries the log is replaced by the state that follows from it";
-        let compact_every = args.field("compact_every", whole(1..=u64::MAX).or(1000), doc);
+        let compact_every = args.field(
+            "compact_every",
+            whole(1..=u64::MAX).or(1000).vary(&["1", "2", "5"]),
+            doc,
+        );
         let doc = "how the servers keep one log, as for `Raft`";
         let log = args.field("raft", structure(settings), doc);
         let doc = "how the leader knows that it may answer a read: it asks a majority, or has its promise for a while";
         let reads = one_of([Reads::ReadIndex, Reads::Lease]).or(Reads::ReadIndex);
-        let reads = args.field("reads", reads, doc);
+        let reads = args.field("reads", reads.vary(&["Lease"]), doc);
         let doc = "how much earlier than the timeout a lease ends, for clocks that differ";
         let lease_margin = time().or(Span::from_millis(10));
         let lease_margin = args.field("lease_margin", lease_margin, doc);
@@ -145,6 +153,15 @@ impl Recipe for ReplicatedService {
     /// Clients do.
     fn takes_requests(&self, node: NodeId) -> bool {
         node.0 >= self.servers
+    }
+
+    fn expect_duplicates(&mut self) {
+        self.policy.links_duplicate = true;
+    }
+
+    fn excludes(&self, family: FaultFamily) -> Option<&'static str> {
+        (family == FaultFamily::Clocks && self.log.reads == Reads::Lease)
+            .then_some("lease reads assume that clock drift stays below `lease_margin`")
     }
 
     fn layers(

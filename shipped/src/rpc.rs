@@ -171,6 +171,11 @@ impl Recipe for RetryRpc {
         node.0 >= self.servers
     }
 
+    fn expect_duplicates(&mut self) {
+        self.policy.links_duplicate = true;
+        self.between.links_duplicate = true;
+    }
+
     fn layers(
         self,
         node: NodeId,

@@ -13,7 +13,7 @@ use sim_core::kernel::time::Span;
 use super::bugs;
 use super::queue::{ALL_COME_BACK, MANY};
 use scenarios::format::{
-    About, Beginning, Code, Fields, Mark, Messages, Problem, Resilience, list, one_of,
+    About, Beginning, Code, Fields, Form, Mark, Messages, Problem, Resilience, list, one_of,
     time_above_zero, whole,
 };
 use scenarios::recipe::Recipe;
@@ -67,7 +67,13 @@ impl Recipe for Saga {
                    without it, services refuse steps";
         let tells = args.optional("tells", time_above_zero(), doc);
         let doc = "how long a coordinator waits for an answer before it asks again";
-        let retry = args.field("retry", time_above_zero().or(Span::from_secs(1)), doc);
+        let retry = args.field(
+            "retry",
+            time_above_zero()
+                .or(Span::from_secs(1))
+                .vary(&[r#""100ms""#, r#""500ms""#]),
+            doc,
+        );
         let mistakes = one_of([Bug::KeepsLogInMemory, Bug::CompensatesAgain]);
         let bug = mistakes.explained(&bugs::SAGA);
         Saga {

@@ -13,7 +13,9 @@ use sim_core::kernel::text::Text;
 
 use super::over::{CHOSEN, MULTICAST_MISPLACED, RELAY_SAVED_A_NODE, bears, over};
 
-use scenarios::format::{About, Cost, Fields, Mark, Messages, Resilience, node, one_named};
+use scenarios::format::{
+    About, Cost, Fields, Form as _, Mark, Messages, Resilience, node, one_named,
+};
 use scenarios::recipe::Recipe;
 
 /// Parameters of `SequencerMulticast`, as scenarios write them.
@@ -81,7 +83,7 @@ impl Recipe for SequencerMulticast {
         let form = one_named([("UB", Form::Ub), ("BB", Form::Bb), ("UUB", Form::Uub)]);
         let doc = "send to the sequencer, which casts (UB); cast, and the sequencer casts the number (BB); ask for a \
                    number, then cast (UUB)";
-        let form = args.field("form", form.or(Form::Ub), doc);
+        let form = args.field("form", form.or(Form::Ub).vary(&["BB", "UUB"]), doc);
         let sequencer = args.field(
             "sequencer",
             node().or(NodeId(0)),

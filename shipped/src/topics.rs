@@ -13,7 +13,7 @@ use sim_core::kernel::time::Span;
 
 use super::queue::{ALL_COME_BACK, BROKER, MANY};
 use scenarios::format::{
-    About, Beginning, Code, Fields, Mark, Messages, Problem, Resilience, flag, one_of,
+    About, Beginning, Code, Fields, Form, Mark, Messages, Problem, Resilience, flag, one_of,
     time_above_zero, whole,
 };
 use scenarios::recipe::Recipe;
@@ -70,20 +70,26 @@ impl Recipe for Topics {
         use Quality::{AtLeastOnce, AtMostOnce, ExactlyOnce};
         let doc = "how hard an event is delivered: sent once; sent until acknowledged; or that, and copies are ignored";
         let quality = one_of([AtMostOnce, AtLeastOnce, ExactlyOnce]).or(AtLeastOnce);
-        let quality = args.field("quality", quality, doc);
+        let quality = args.field("quality", quality.vary(&["ExactlyOnce"]), doc);
         let doc = "subscriptions outlive a crash of their client, and what comes meanwhile is kept";
         let durable = args.field("durable", flag().or(true), doc);
         let doc = "how long clients and broker wait for an answer before they send again";
         let retry = time_above_zero().or(Span::from_secs(1));
-        let retry = args.field("retry", retry, doc);
+        let retry = args.field("retry", retry.vary(&[r#""200ms""#, r#""500ms""#]), doc);
         let doc = "how many events of a client may be under way to the broker at once; without it, any number; one by one they keep their order";
-        let in_flight = args.optional("in_flight", whole(1..=MANY), doc);
+        let in_flight = args.optional("in_flight", whole(1..=MANY).vary(&["1", "2"]), doc);
         let doc = "publishers are told who has not acknowledged an event in that time";
-        let receipts = args.field("receipts", flag().or(false), doc);
+        let receipts = args.field("receipts", flag().or(false).vary(&["true"]), doc);
         let doc = "of how many events a subscriber may be told before it has acknowledged one of them; without it, any number";
-        let prefetch = args.optional("prefetch", whole(1..=MANY), doc);
+        let prefetch = args.optional("prefetch", whole(1..=MANY).vary(&["1", "2"]), doc);
         let doc = "how many events may wait for a subscriber; without it, any number";
-        let limit = args.optional("limit", whole(1..=MANY), doc);
+        let limit = args.optional(
+            "limit",
+            whole(1..=MANY)
+                .vary(&["1", "3"])
+                .forfeits(&["every_subscriber_notified", "every_miss_told"]),
+            doc,
+        );
         let doc =
             "what becomes of one more: it is refused, or the subscriber never hears of the oldest";
         let overflow = one_of([Overflow::Reject, Overflow::DropOldest]).or(Overflow::Reject);

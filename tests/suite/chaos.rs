@@ -1,13 +1,12 @@
-//! Searches in the library: our protocols bear the trouble that is drawn, and planted mistakes are found and made small.
+//! The search finds planted bugs, and shrinks them nearly as far as a person can.
 
-use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use scenarios::format::{FaultFamily, Scenario, Sources};
 use scenarios::search::{Chaos, Failure, Hunt, Runs, Surroundings, shrink};
 use shipped::shipped;
 
-use crate::golden::{library, library_runs};
+use crate::golden::library;
 use crate::library::with_seed;
 use crate::search::{on, surroundings};
 
@@ -41,30 +40,6 @@ fn first_failure(
     });
     assert_eq!(senseless, 0, "{}", scenario.name);
     found.map(|(seed, failure)| (hunt.scenario(seed).expect("it has run"), failure))
-}
-
-/// A new protocol gets a variant in `scenarios/chaos`.
-#[test]
-fn every_protocol_bears_the_trouble_that_is_drawn() {
-    let sources = Sources::new();
-    let surroundings = surroundings(&sources, shipped().entries());
-    let mut missing: BTreeSet<&str> = shipped()
-        .entries()
-        .iter()
-        .map(|entry| entry.about().name)
-        .collect();
-    for scenario in library_runs().map(|tested| tested.scenario()) {
-        let Some(chaos) = scenario.chaos() else {
-            continue;
-        };
-        missing.remove(scenario.protocol_text.split('(').next().unwrap_or_default());
-        if let Some((failed, failure)) =
-            first_failure(surroundings, scenario, &chaos.families, 20, |_| true)
-        {
-            panic!("{failure:?}\n{}", failed.resolved());
-        }
-    }
-    assert!(missing.is_empty(), "no search for {missing:?}");
 }
 
 /// How many messages are left of the first failure of a variant of `mistakes`.

@@ -81,7 +81,7 @@ impl Protocol for Mutant {
 }
 
 /// A property that is told before anything else that a process has failed.
-#[derive(Clone)]
+#[derive(Clone, Hash)]
 pub struct Warned<P: Port> {
     pub failed: Option<NodeId>,
     pub property: Box<dyn Property<P>>,

@@ -500,3 +500,14 @@ fn nobody_processes_what_no_queue_is_bound_for() {
     let marked = "1.000ms  node 0 left the mark unroutable".to_owned();
     assert!(told.contains(&marked), "{told:?}");
 }
+
+#[test]
+fn a_membership_change_is_named_when_a_command_is_never_committed() {
+    let told = story(
+        r#"nodes: 2, protocol: Raft, stop: (at: "4s", when: Never),
+        workload: [(at: "0s", node: 0, do: Remove(1)), (at: "2s", node: 1, do: Append("x"))],
+        expect: ["eventually no_lost_command within 1s"]"#,
+    )
+    .join("\n");
+    assert!(told.contains("appended a membership change"), "{told}");
+}

@@ -57,7 +57,7 @@ impl Family for Tickets {
     }
 }
 
-#[derive(Clone, Default)]
+#[derive(Clone, Default, Hash)]
 struct Distinct(BTreeSet<u32>);
 
 impl Property<Tickets> for Distinct {
@@ -76,7 +76,7 @@ impl Property<Tickets> for Distinct {
     }
 }
 
-#[derive(Clone, Default)]
+#[derive(Clone, Default, Hash)]
 struct Served {
     customers: Obligations<NodeId>,
     tickets: u64,
@@ -114,7 +114,7 @@ impl Property<Tickets> for Served {
     }
 }
 
-#[derive(Clone, Default)]
+#[derive(Clone, Default, Hash)]
 struct Waits {
     asked: BTreeMap<NodeId, SimTime>,
     times: Distribution,

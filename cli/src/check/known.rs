@@ -43,8 +43,15 @@ impl Checked<'_> {
         if then.protocol_text.split('(').next() != protocol.split('(').next() {
             return Some(then);
         }
+        let mut sets = vec![format!("protocol={protocol}")];
+        if self.args.vary_settings {
+            sets.extend(then.sampled_settings(&self.planned.scenario));
+        }
         let overrides = Overrides {
-            sets: vec![sources.add("--set", format!("protocol={protocol}"))],
+            sets: sets
+                .into_iter()
+                .map(|set| sources.add("--set", set))
+                .collect(),
             ..Overrides::default()
         };
         read(&sources, file, &overrides, registry)

@@ -74,6 +74,9 @@ pub struct CheckArgs {
     /// Draw trouble in which so many nodes may fail in any way, whatever the protocol claims to bear; disks may be lost, and partitions stay
     #[arg(long, value_name = "N", value_parser = whole_number::<u32>)]
     pub faulty: Option<u32>,
+    /// Also sample the protocol settings that the scenario does not set, and add random operations to the workload; implies `--chaos`
+    #[arg(long)]
+    pub vary_settings: bool,
     /// Do one part of the runs: `3/8`, or `auto` to hear it from Slurm, HyperQueue, Kubernetes, PBS, Grid Engine or MPI
     #[arg(long, value_name = "I/N|auto")]
     pub shard: Option<String>,
@@ -96,9 +99,10 @@ impl CheckArgs {
             (Some(Families(families)), _) | (None, Some(ChaosSettings { families, .. })) => {
                 families.clone()
             }
-            (None, None) => self
-                .faulty
-                .map(|_| FaultFamily::ALL.map(|(_, family)| family).to_vec())?,
+            (None, None) if self.faulty.is_some() || self.vary_settings => {
+                FaultFamily::ALL.map(|(_, family)| family).to_vec()
+            }
+            (None, None) => return None,
         };
         let faulty = self.faulty.or(written.and_then(|chaos| chaos.faulty));
         let is_explicit = match &self.chaos {
@@ -234,7 +238,15 @@ impl Checked<'_> {
             smallest: None,
         };
         let chaos = self.chaos.as_ref();
-        let chaos = chaos.map(|chaos| Chaos::new(scenario, chaos));
+        let mut chaos = chaos.map(|chaos| Chaos::new(scenario, chaos));
+        if self.args.vary_settings {
+            chaos = chaos.map(Chaos::vary_settings);
+            let (name, settings) = (&scenario.name, scenario.varied_settings().join(", "));
+            out.note(match settings.as_str() {
+                "" => format!("{name}: no settings to vary; a protocol declares them with `vary`, and those that the scenario sets stay fixed"),
+                _ => format!("{name}: varying {settings}"),
+            });
+        }
         for (family, why) in chaos.iter().flat_map(Chaos::left_out) {
             let family = match family {
                 FaultFamily::Crashes => "crashes for good",
@@ -365,7 +377,8 @@ impl Checked<'_> {
             return None;
         }
         let best = group.best().into_iter();
-        let scenarios = best.filter_map(|(seed, failure)| Some((hunt.scenario(seed)?, failure)));
+        let scenarios = best
+            .filter_map(|(seed, failure)| Some((hunt.scenario_to_shrink(seed, failure)?, failure)));
         let scenarios: Vec<_> = scenarios.collect();
         let promise = &group.failure.promise;
         let what = match all {

@@ -17,6 +17,7 @@ impl Checked<'_> {
     pub(super) fn summary(&self, seen: &Seen) -> String {
         let name = self.out.style(Style::Strong, &self.planned.scenario.name);
         let trouble = match self.chaos {
+            Some(_) if self.args.vary_settings => " with random faults and settings",
             Some(_) => ", each with other trouble",
             None => "",
         };
@@ -168,6 +169,9 @@ impl Checked<'_> {
         }
         if let Some(faulty) = self.args.faulty {
             words.extend(["--faulty".to_owned(), faulty.to_string()]);
+        }
+        if self.args.vary_settings {
+            words.push("--vary-settings".to_owned());
         }
         words.extend(["--run".to_owned(), run.to_string()]);
         format!("again  {program} check {}\n", plan::command(&words))

@@ -193,12 +193,46 @@ fn explanations_name_the_cause() {
             "visibility timeout (`visibility`) expired",
         ),
         (
+            "check why-visibility-timeout.ron --first -o other",
+            r#"visibility: "30s""#,
+        ),
+        (
+            "run in-sync --variant unclean --no-expect-violation",
+            "a broker truncated records",
+        ),
+        (
+            "run two-halves --variant two-crashes --no-expect-violation",
+            "the same violation occurs without faults[0]",
+        ),
+        (
             "run retry-storm --expect success_ratio>=1",
             "unknown_calls ",
         ),
     ] {
         expect(&directory, command, 1, fragment);
     }
+}
+
+#[test]
+fn the_memory_limit_covers_checkers() {
+    let command = "run checker-memory.ron --trace off --set stop.memory=\"8MiB\"";
+    expect(&inputs(), command, 3, "and the checkers take about");
+}
+
+#[test]
+fn a_failure_keeps_the_sampled_settings_that_it_needs() {
+    let directory = TempDir::new().expect("a directory");
+    // The default of 10 ms meets this deadline, and a sampled `stay` of 50 ms does not.
+    let scenario = r#"Scenario(name: "s", nodes: 2, protocol: RicartAgrawala, links: Assumed(Reliable),
+        workload: [(at: "0s", node: All, do: Enter)], expect: ["eventually eventual_grant within 45ms"])"#;
+    fs::write(directory.path().join("s.ron"), scenario).expect("a file");
+    let search = "check s.ron --chaos clocks --seeds 200";
+    expect(&directory, search, 0, "PASS");
+    let pinned = format!(r#"{search} --vary-settings --set protocol.stay="10ms""#);
+    expect(&directory, &pinned, 0, "no settings to vary");
+    let varied = format!("{search} --vary-settings");
+    expect(&directory, &varied, 1, r#"RicartAgrawala(stay: "50ms")"#);
+    expect(&directory, &varied, 1, "still fails");
 }
 
 #[test]

@@ -76,9 +76,7 @@ fn look(path: &Path) -> Option<Shipped> {
         .collect()
     };
     let of_states = safety_assertions(&scenario.protocol.invariants());
-    // `request_order` compares request times, so it needs delays below the gaps between requests.
-    let synchronous =
-        safety_assertions(&[scenario.protocol.while_calm(), &["request_order"]].concat());
+    let synchronous = safety_assertions(scenario.protocol.while_calm());
     let run = scenarios::run::run(&scenario, Options::default());
     let takes_ns = run.metrics.virtual_time_ns;
     let below = path.strip_prefix(library()).expect("it is in the library");

@@ -5,10 +5,11 @@
 //! on its own monotonic clock, and stops a margin before the end; no message has to arrive for that. Whoever waited in the
 //! queue is called when its turn comes and asks anew, for its first request may be older than a term.
 //! Cost: 2 messages a lease, 4 if the asker had to wait, 1 to release; two message delays, or two after the turn has come.
-//! Model: crash-recovery, with a correct manager for liveness; after its own crash the manager grants nothing for a term.
+//! Model: crash-recovery, with a correct manager for liveness; after a restart the manager grants nothing for a term, and
+//! notifies all clients so that they repeat their pending requests.
 //! Where it fails: two hold at once if a holder's clock is slow, or the manager's fast, by more than the margin over a
 //! term, and if a holder is paused: it does not look at its clock before it acts. No token fences off what a former holder
-//! still does. Who waits is forgotten if the manager crashes. Two lessons are settings: a lease by wall clocks, which have to agree, and a
+//! still does. Two lessons are settings: a lease by wall clocks, which have to agree, and a
 //! manager that frees the lease for whoever asks.
 
 use alloc::collections::VecDeque;
@@ -66,6 +67,8 @@ pub enum Message {
     Full(RequestId),
     /// From the manager: it is yours, until its wall clock shows this.
     GrantUntil(RequestId, LocalTime),
+    /// From the manager: it has restarted and lost its queue.
+    Restarted,
 }
 
 impl fmt::Display for Message {
@@ -77,6 +80,7 @@ impl fmt::Display for Message {
             Message::Turn(request_id) => write!(f, "Turn {request_id}"),
             Message::Full(request_id) => write!(f, "Full {request_id}"),
             Message::GrantUntil(request_id, _) => write!(f, "Grant {request_id}"),
+            Message::Restarted => f.write_str("Restarted"),
         }
     }
 }
@@ -206,6 +210,7 @@ impl<Q: AtLeast<Perfect>> Protocol for LeaseManager<Q> {
                 Message::Full(request_id) if from == self.settings.manager => {
                     self.on_full(request_id, fx)
                 }
+                Message::Restarted if from == self.settings.manager => self.on_restarted(fx),
                 _ => fx.mark("lease_message_refused"),
             },
             Event::Timer(Timer::End) => self.on_end(fx),
@@ -224,6 +229,16 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
             self.manager.lease = State::Unknown;
             fx.mark("manager_waits");
             fx.arm(Timer::Term, self.settings.term);
+            fx.send(Group::Others, Message::Restarted);
+        }
+    }
+
+    /// Repeats a pending request. It needs a new id, because a grant for the old one may still be in flight.
+    fn on_restarted(&mut self, fx: &mut impl Effects<Self>) {
+        if matches!(self.client, ClientState::Waits { .. }) {
+            fx.disarm(Timer::Again);
+            self.request_id.number += 1;
+            self.ask(fx);
         }
     }
 
@@ -557,7 +572,11 @@ mod tests {
             disk: (),
             incarnation: 1,
         };
-        assert_eq!(manager.boot_with(boot).effects(), [term()]);
+        let restarted = Effect::Request(Transmit {
+            to: Group::Others,
+            msg: Message::Restarted,
+        });
+        assert_eq!(manager.boot_with(boot).effects(), [term(), restarted]);
         assert_eq!(hear(&mut manager, 1, Ask(request_id(1))), []);
         let turn = [term(), send(1, Turn(request_id(1)))];
         assert_eq!(manager.timer(Timer::Term).effects(), turn);

@@ -227,12 +227,12 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         if let Demand::Publish(request) = &demand
             && request.reply_to().is_some()
         {
-            fx.indicate(Progress::Requested(id));
             self.requests.insert(id);
             if self.settings.remembers {
                 let request = request.clone();
                 fx.persist(Entry::Requested { id, request });
             }
+            fx.indicate(Progress::Requested(id));
         }
         self.enqueue(id, demand, fx);
         self.send_more(fx);

@@ -59,15 +59,15 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
             fx.disarm(Unconfirmed(id));
         }
         for (id, demand) in batch {
-            // Nobody will reply to it.
-            if answer == Answer::Refused && self.requests.remove(&id) && self.settings.remembers {
-                fx.persist(Entry::Replied(id));
-            }
             if !matches!(demand, Demand::Replay(_)) {
                 fx.indicate(match answer {
                     Answer::Accepted => Progress::Accepted(id),
                     Answer::Refused => Progress::Refused(id),
                 });
+            }
+            // A rejected request gets no reply. It is forgotten last, so that a crash cannot lose the rejection.
+            if answer == Answer::Refused && self.requests.remove(&id) && self.settings.remembers {
+                fx.persist(Entry::Replied(id));
             }
         }
     }

@@ -189,6 +189,8 @@ pub struct Consumer<Q> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Job {
     delivery: Delivery,
+    /// Other copies of the message in the queue. They are acknowledged once the message is processed.
+    copies: Vec<Delivery>,
     /// How long it takes.
     work: Span,
 }
@@ -379,8 +381,9 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         if let Some(job) = held {
             let before = core::mem::replace(&mut job.delivery, delivery);
             // Or it is in its queue twice, as a dead letter of another queue, and once is enough.
+            job.copies.retain(|copy| copy.place != job.delivery.place);
             if before.place != job.delivery.place {
-                self.done(&before, fx);
+                job.copies.push(before);
             }
             return;
         }
@@ -396,13 +399,17 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
     fn begin(&mut self, delivery: Delivery, fx: &mut impl Effects<Self>) {
         let id = delivery.id;
         let Some(law) = &self.settings.work else {
-            return self.finish(&delivery, fx);
+            return self.finish(&delivery, &[], fx);
         };
         let (work, now) = (fx.draw("work", law), fx.monotonic());
         if self.buffer.is_empty() {
             self.begun = now;
         }
-        self.buffer.push_back(Job { delivery, work });
+        self.buffer.push_back(Job {
+            delivery,
+            copies: Vec::new(),
+            work,
+        });
         fx.arm(Worked(id), self.left(self.buffer.len(), now));
     }
 
@@ -417,14 +424,16 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
     fn on_worked(&mut self, id: MessageId, fx: &mut impl Effects<Self>) {
         let now = fx.monotonic();
         if self.left(1, now) == Span::ZERO
-            && let Some(Job { delivery, .. }) = self.buffer.pop_front()
+            && let Some(Job {
+                delivery, copies, ..
+            }) = self.buffer.pop_front()
         {
             self.begun = now;
             // Clocks that change their pace may let timers run out in another order.
             if delivery.id != id {
                 fx.disarm(Worked(delivery.id));
             }
-            self.finish(&delivery, fx);
+            self.finish(&delivery, &copies, fx);
         }
         let place = self.buffer.iter().position(|job| job.delivery.id == id);
         if let Some(place) = place {
@@ -433,7 +442,8 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
     }
 
     /// A message is processed, or could not be.
-    fn finish(&mut self, delivery: &Delivery, fx: &mut impl Effects<Self>) {
+    fn finish(&mut self, delivery: &Delivery, copies: &[Delivery], fx: &mut impl Effects<Self>) {
+        let all = || copies.iter().chain([delivery]);
         let Delivery {
             place, id, attempt, ..
         } = *delivery;
@@ -444,7 +454,7 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
             fx.mark("version_unknown");
         }
         match unknown {
-            Some(Unknown::Drop) => return self.done(delivery, fx),
+            Some(Unknown::Drop) => return all().for_each(|copy| self.done(copy, fx)),
             Some(Unknown::Stop) => {
                 self.has_stopped = true;
                 return;
@@ -460,8 +470,9 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         if delivery.publish.poison || unknown.is_some() || is_missing || self.fails(fx) {
             fx.mark("processing_failed");
             if self.settings.acknowledge == Acknowledge::AfterProcessing {
-                let nack = Delivering::Nack { place, id };
-                fx.send(self.broker, Either::Right(nack));
+                for &Delivery { place, id, .. } in all() {
+                    fx.send(self.broker, Either::Right(Delivering::Nack { place, id }));
+                }
             }
             return;
         }
@@ -477,7 +488,7 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
             fx.persist(done.clone());
         }
         Self::tell(done, fx);
-        self.done(delivery, fx);
+        all().for_each(|copy| self.done(copy, fx));
     }
 
     /// Nothing is left to do for a message.

@@ -34,6 +34,9 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             false => members.retain(|member| *member != node),
         }
         if !members.is_empty() {
+            if !is_redundant {
+                fx.mark("membership_changed");
+            }
             self.append(Item::Members(members), fx);
         }
     }

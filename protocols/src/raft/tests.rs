@@ -298,7 +298,7 @@ fn changes_the_members_one_at_a_time() {
     let three = [NodeId(0), NodeId(1), NodeId(2)];
     assert_eq!(leader.layer.stable.log.members(), three);
     leader.request(Demand::Remove(NodeId(1)));
-    assert_eq!(leader.marks(), ["change_postponed"]);
+    assert_eq!(leader.marks(), ["membership_changed", "change_postponed"]);
 }
 
 /// Pieces that are lost, come twice, or are those of another leader, do not get into the state (thesis §5).

@@ -1,7 +1,7 @@
 //! A caller: makes attempts, waits, and tells the outcome.
 //!
-//! A part of [clients](super::Client), and of [servers](super::Server) that ask others. An attempt that was refused has not been
-//! carried out; of any other without an answer nothing is known. That is what the outcome says.
+//! A part of [clients](super::Client), and of [servers](super::Server) that ask others. A call is reported as rejected only
+//! if every attempt was rejected and the links cannot duplicate a request. Otherwise the outcome of a call without a reply is unknown.
 
 mod choice;
 
@@ -307,7 +307,7 @@ impl<S: Service> Caller<S> {
         }
         if is_late {
             fx.mark("deadline_passed");
-            let outcome = self.open[&number].outcome();
+            let outcome = self.open[&number].outcome(&self.policy);
             return self.end(number, outcome, fx);
         }
         match next {
@@ -368,7 +368,7 @@ impl<S: Service> Caller<S> {
             let open = &self.open[&number];
             let outcome = match open.sent.is_empty() {
                 true => Outcome::Failed(Cause::BreakerOpen),
-                false => open.outcome(),
+                false => open.outcome(&self.policy),
             };
             return self.end(number, outcome, fx);
         };
@@ -434,7 +434,7 @@ impl<S: Service> Caller<S> {
     {
         let open = self.open.get(&number)?;
         if open.retries >= self.policy.retries || !self.withdraw(fx) {
-            let outcome = self.open[&number].outcome();
+            let outcome = self.open[&number].outcome(&self.policy);
             return self.end(number, outcome, fx);
         }
         let (retries, waited) = (self.open[&number].retries, self.open[&number].waited);
@@ -491,9 +491,10 @@ impl<S: Service> Caller<S> {
 }
 
 impl<Q> OpenCall<Q> {
-    /// What can be said of it without a reply.
-    fn outcome<R>(&self) -> Outcome<R> {
-        match self.sent.iter().all(|sent| sent.state == State::Refused) {
+    /// Returns the outcome of a call that ends without a reply.
+    fn outcome<R>(&self, policy: &Policy) -> Outcome<R> {
+        let is_rejected = |sent: &Attempt| sent.state == State::Refused && !policy.links_duplicate;
+        match self.sent.iter().all(is_rejected) {
             true => Outcome::Refused,
             false => Outcome::Unknown,
         }

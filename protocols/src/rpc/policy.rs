@@ -33,6 +33,8 @@ pub struct Policy {
     pub balance: Balance,
     /// An attempt that was not answered in time is cancelled, as HTTP and gRPC clients do: its answer counts for nothing.
     pub cancels: bool,
+    /// Whether the links can deliver a request twice. A rejection then proves nothing, because the other copy may be executed.
+    pub links_duplicate: bool,
 }
 
 /// Tokens for retries: a call brings in a part of one, a retry or a hedge takes one out.
@@ -97,6 +99,7 @@ impl Policy {
             in_flight: None,
             balance: Balance::First,
             cancels: false,
+            links_duplicate: false,
         }
     }
 }

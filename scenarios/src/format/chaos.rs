@@ -11,7 +11,7 @@ use crate::reader::problem::{Code, Problem};
 /// Which trouble a search draws.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChaosSettings {
-    /// Whether the families were named one by one. Restarts are then injected whatever the protocol's fault model is.
+    /// Whether the families were named one by one. They are then injected whatever the protocol's fault model is.
     pub is_explicit: bool,
     /// The families, as far as they make sense for the protocol and its links.
     pub families: Vec<FaultFamily>,

@@ -105,6 +105,7 @@ pub(super) fn scenario(
         protocol: protocol?,
         protocol_text,
         protocol_brief,
+        free_settings: f.cx.free_settings.take(),
         links,
         workload,
         faults,

@@ -1,6 +1,8 @@
 //! The seam between the format and the registry: what a protocol must say about itself to be used in a scenario.
 
+use super::chaos::FaultFamily;
 use crate::reader::fields::Fields;
+use crate::reader::variation::Variation;
 use crate::stage::{Experiment, Seen, Watched};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{self, Course, End, Metric};
@@ -268,6 +270,14 @@ pub trait Configured: Debug + Send + Sync {
     /// Returns whether its fault model is crash-recovery rather than crash-stop.
     fn tolerates_restarts(&self) -> bool {
         false
+    }
+    /// Returns the reason why this family of faults is outside its fault model, if it is.
+    fn excludes(&self, _family: FaultFamily) -> Option<&'static str> {
+        None
+    }
+    /// Returns the operations that a search may add to a workload.
+    fn sample_operations(&self) -> &'static [Variation] {
+        &[]
     }
     /// Those of its properties that it promises only while nothing is lost or late and nobody crashes.
     fn while_calm(&self) -> &'static [&'static str] {

@@ -56,6 +56,7 @@ pub use crate::reader::range::range;
 pub use crate::reader::rate::{Rate, RateError};
 pub use crate::reader::render::{Look, human, json, short};
 pub use crate::reader::units::{Offset, bytes_text, read_bytes, rounded_bytes};
+pub use crate::reader::variation::Variation;
 pub use crate::reader::vocabulary::{FieldDoc, Vocabulary, Word};
 pub use crate::reader::words::similar;
 pub use batching::batching;

@@ -11,6 +11,7 @@ use crate::overlay::Shape;
 use crate::reader::file::FileName;
 use crate::reader::place::{Place, Sources};
 use crate::reader::resolved::Ron;
+use crate::reader::variation::FreeSetting;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::random::Delay;
@@ -52,6 +53,8 @@ pub struct Scenario {
     pub protocol_text: String,
     /// The same without what has its default: `EagerMulticast(relay: false)`.
     pub protocol_brief: String,
+    /// The protocol settings that `check --vary-settings` may change.
+    pub(crate) free_settings: Vec<FreeSetting>,
     /// What lies between the protocol and the network.
     pub links: Links,
     /// What the clients ask for.

@@ -7,10 +7,12 @@ use abstractions::consensus::property::Measures;
 
 use super::judges;
 use crate::family::{Family, Judge, Observer};
-use crate::format::{Fields, one_of};
+use crate::format::{Fields, Variation, one_of};
 
 impl Family for AtomicCommit {
     const OPERATIONS: &'static [&'static str] = &["Propose"];
+    const SAMPLE_OPERATIONS: &'static [Variation] =
+        &[Variation::of(&["Propose(Commit)", "Propose(Abort)"])];
     const BETWEEN_PROCESSES: &'static [&'static str] = &["uniform_agreement", "commit_validity"];
 
     fn read(operation: &mut Fields<'_>) -> Option<Propose<Outcome>> {

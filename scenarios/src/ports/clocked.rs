@@ -7,12 +7,13 @@ use sim_core::kernel::text::Text;
 
 use super::judges;
 use crate::family::{Family, Judge};
-use crate::format::Fields;
+use crate::format::{Fields, Variation};
 
 type Unclocked = Multicast<Text, BestEffort>;
 
 impl Family for Clocked<Text, AnyTime, BestEffort> {
     const OPERATIONS: &'static [&'static str] = Unclocked::OPERATIONS;
+    const SAMPLE_OPERATIONS: &'static [Variation] = Unclocked::SAMPLE_OPERATIONS;
     const BETWEEN_PROCESSES: &'static [&'static str] = &[
         "consistent_with_causality",
         "characterizes_causality",

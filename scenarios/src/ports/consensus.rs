@@ -7,7 +7,7 @@ use sim_core::kernel::text::Text;
 
 use super::{is_promised, judges};
 use crate::family::{Family, Judge, Observer};
-use crate::format::{Fields, one_of, text};
+use crate::format::{Fields, Variation, one_of, text};
 
 const VALUE: &str = "what to decide";
 
@@ -26,6 +26,7 @@ fn observers<V: Payload, G: Promises>() -> Vec<Observer<Consensus<V, G>>> {
 
 impl Family for Consensus<Text, Uniform> {
     const OPERATIONS: &'static [&'static str] = &["Propose"];
+    const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&[r#"Propose("extra {n}")"#])];
     const BETWEEN_PROCESSES: &'static [&'static str] = &["agreement", "uniform_agreement"];
 
     fn read(operation: &mut Fields<'_>) -> Option<Propose<Text>> {
@@ -52,6 +53,8 @@ impl Family for Consensus<Text, Uniform> {
 
 impl Family for Consensus<Bit, Randomized> {
     const OPERATIONS: &'static [&'static str] = &["Propose"];
+    const SAMPLE_OPERATIONS: &'static [Variation] =
+        &[Variation::of(&["Propose(Zero)", "Propose(One)"])];
     const BETWEEN_PROCESSES: &'static [&'static str] = &["agreement", "uniform_agreement"];
 
     fn read(operation: &mut Fields<'_>) -> Option<Propose<Bit>> {

@@ -5,10 +5,11 @@ use abstractions::exclusion::{Demand, Exclusion};
 
 use super::judges;
 use crate::family::{Family, Judge, Observer};
-use crate::format::Fields;
+use crate::format::{Fields, Variation};
 
 impl Family for Exclusion {
     const OPERATIONS: &'static [&'static str] = &["Enter", "Exit"];
+    const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&["Enter", "Exit"])];
     const BETWEEN_PROCESSES: &'static [&'static str] = &["mutual_exclusion", "request_order"];
 
     fn read(operation: &mut Fields<'_>) -> Option<Demand> {

@@ -6,10 +6,14 @@ use sim_core::kernel::text::Text;
 
 use super::{is_promised, judges};
 use crate::family::{Family, Judge};
-use crate::format::{Fields, node, text};
+use crate::format::{Fields, Variation, node, text};
 
 impl<Q: Promises> Family for Link<Text, Q> {
     const OPERATIONS: &'static [&'static str] = &["Send", "SendToAll"];
+    const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&[
+        r#"Send({node}, "extra {n}")"#,
+        r#"SendToAll("extra {n}")"#,
+    ])];
     const DELIVERS: bool = true;
 
     fn read(operation: &mut Fields<'_>) -> Option<Transmit<Text>> {

@@ -13,7 +13,9 @@ use sim_core::kernel::time::Span;
 
 use super::judges;
 use crate::family::{Family, Judge, Observer};
-use crate::format::{Code, Fields, Problem, bytes_text, flag, list, size, text, time, whole};
+use crate::format::{
+    Code, Fields, Problem, Variation, bytes_text, flag, list, size, text, time, whole,
+};
 
 fn publish(f: &mut Fields<'_>) -> Publish {
     let doc = "what the message is about; messages with one key can be kept in order";
@@ -75,6 +77,14 @@ fn properties(f: &mut Fields<'_>) -> Properties {
 
 impl Family for Cluster<Messaging> {
     const OPERATIONS: &'static [&'static str] = &["Publish", "Change", "Replay"];
+    const SAMPLE_OPERATIONS: &'static [Variation] = &[
+        Variation::of(&[r#"Publish(key: "extra {n}")"#, r#"Change(key: "extra")"#]),
+        Variation::of(&["Replay"]).forfeits(&[
+            "no_duplicate_effect",
+            "key_order",
+            "partition_order",
+        ]),
+    ];
 
     fn read(operation: &mut Fields<'_>) -> Option<Req<Self>> {
         Some(Either::Left(match operation.name() {

@@ -6,10 +6,12 @@ use sim_core::kernel::text::Text;
 
 use super::{is_promised, judges};
 use crate::family::{Family, Judge, Observer};
-use crate::format::{Fields, text};
+use crate::format::{Fields, Variation, text};
 
 impl<G: Promises> Family for Multicast<Text, G> {
     const OPERATIONS: &'static [&'static str] = &["Multicast"];
+    const SAMPLE_OPERATIONS: &'static [Variation] =
+        &[Variation::of(&[r#"Multicast("extra {n}")"#])];
     const DELIVERS: bool = true;
     const BETWEEN_PROCESSES: &'static [&'static str] = &["total_order", "consistency"];
 

@@ -9,7 +9,7 @@ use sim_core::kernel::text::Text;
 
 use super::judges;
 use crate::family::{Family, Judge, Observer};
-use crate::format::{Code, Fields, Form, Problem, list, text, time_above_zero, whole};
+use crate::format::{Code, Fields, Form, Problem, Variation, list, text, time_above_zero, whole};
 
 /// Reads what is asked of headers, in the field of that name: each as it is written, and what it means.
 pub fn conditions(f: &mut Fields<'_>, doc: &'static str) -> Vec<(Text, Condition)> {
@@ -29,6 +29,13 @@ pub fn conditions(f: &mut Fields<'_>, doc: &'static str) -> Vec<(Text, Condition
 impl Family for Cluster {
     const OPERATIONS: &'static [&'static str] =
         &["Publish", "Retain", "Subscribe", "Unsubscribe", "Watch"];
+    const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&[
+        r#"Subscribe("extra/+")"#,
+        r##"Subscribe("#")"##,
+        r##"Unsubscribe("#")"##,
+        r#"Publish("extra/{n}")"#,
+        r#"Retain("extra/last")"#,
+    ])];
 
     fn read(operation: &mut Fields<'_>) -> Option<Req<Self>> {
         operation.positional();

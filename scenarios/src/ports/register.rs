@@ -6,10 +6,12 @@ use sim_core::kernel::text::Text;
 
 use super::{is_promised, judges};
 use crate::family::{Family, Judge, Observer};
-use crate::format::{Fields, text};
+use crate::format::{Fields, Variation, text};
 
 impl<G: Promises> Family for Register<Text, G> {
     const OPERATIONS: &'static [&'static str] = &["Write", "Read"];
+    const SAMPLE_OPERATIONS: &'static [Variation] =
+        &[Variation::of(&[r#"Write("extra {n}")"#, "Read"])];
     const BETWEEN_PROCESSES: &'static [&'static str] = &["linearizability", "read_order"];
 
     fn read(operation: &mut Fields<'_>) -> Option<Operation<Text>> {

@@ -6,10 +6,12 @@ use sim_core::kernel::text::Text;
 
 use super::judges;
 use crate::family::{Family, Judge, Observer};
-use crate::format::{Fields, node, text};
+use crate::format::{Fields, Variation, node, text};
 
 impl Family for ReplicatedLog<Text> {
     const OPERATIONS: &'static [&'static str] = &["Append", "Compact", "Add", "Remove"];
+    const SAMPLE_OPERATIONS: &'static [Variation] =
+        &[Variation::of(&[r#"Append("extra {n}")"#, "Compact"])];
     const BETWEEN_PROCESSES: &'static [&'static str] = &["log_agreement", "single_leader"];
 
     fn read(operation: &mut Fields<'_>) -> Option<Demand<Text>> {

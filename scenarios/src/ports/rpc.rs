@@ -10,7 +10,7 @@ use sim_core::kernel::text::Text;
 
 use super::judges;
 use crate::family::{Family, Judge, Observer};
-use crate::format::{Fields, built, flag, signed, text, time, whole};
+use crate::format::{Fields, Variation, built, flag, signed, text, time, whole};
 
 /// All services that come with Stormglass, on every server.
 pub type Services = Both<Counter, Both<KeyValue, Both<Bank, Fenced>>>;
@@ -139,6 +139,20 @@ fn numbered(request: &Request, n: u64) -> Request {
 
 impl Family for Rpc<Services> {
     const OPERATIONS: &'static [&'static str] = &["Call"];
+    const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&[
+        "Call(Add)",
+        "Call(Read)",
+        r#"Call(Get("key"))"#,
+        r#"Call(Put("key", "extra {n}"))"#,
+        r#"Call(Update("key", "extra {n}"))"#,
+        r#"Call(CompareAndSet(key: "key", version: 1, value: "extra {n}"))"#,
+        r#"Call(Deposit("ann", 10))"#,
+        r#"Call(Withdraw("ann", 5))"#,
+        r#"Call(Transfer("ann", "bob", 5))"#,
+        r#"Call(Balance("ann"))"#,
+        r#"Call(Guarded(value: "extra {n}", term: "300ms"))"#,
+        "Call(Look)",
+    ])];
     const BETWEEN_PROCESSES: &'static [&'static str] = &[
         "at_most_once_effect",
         "honest_outcome",

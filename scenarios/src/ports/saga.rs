@@ -7,10 +7,11 @@ use sim_core::kernel::port::Req;
 
 use super::judges;
 use crate::family::{Family, Judge, Observer};
-use crate::format::Fields;
+use crate::format::{Fields, Variation};
 
 impl Family for Cluster {
     const OPERATIONS: &'static [&'static str] = &["Begin"];
+    const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&["Begin"])];
 
     fn read(operation: &mut Fields<'_>) -> Option<Req<Self>> {
         (operation.name() == "Begin").then_some(Either::Left(Begin))

@@ -5,6 +5,7 @@ use super::lexemes::is_computed;
 use super::place::{Place, SourceId, Sources};
 use super::problem::{Code, Problem};
 use super::raw::Raw;
+use super::variation::FreeSetting;
 use super::vocabulary::FieldDoc;
 use super::words::{listed, listed_or_none, shown, similar};
 use std::cell::{Cell, RefCell};
@@ -32,6 +33,8 @@ pub(crate) struct Context<'s> {
     pub(crate) asserted_nodes: Cell<u64>,
     /// Total size of the files read so far, counting a file once per reference.
     pub(crate) file_bytes: Cell<u64>,
+    /// The settings read so far that a search may vary.
+    pub(crate) free_settings: RefCell<Vec<FreeSetting>>,
 }
 
 /// How many there are of what other fields number, and where that comes from.
@@ -82,6 +85,7 @@ impl<'s> Context<'s> {
             expanded_nodes: Cell::new(0),
             asserted_nodes: Cell::new(0),
             file_bytes: Cell::new(0),
+            free_settings: RefCell::default(),
             problems: RefCell::default(),
             docs: describing.then(RefCell::default),
             params: RefCell::default(),

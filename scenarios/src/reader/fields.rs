@@ -10,6 +10,7 @@ use super::raw::{Entry, Opened, Origin, Raw};
 use super::resolved::Ron;
 use super::sets::{Node, Set};
 use super::syntax;
+use super::variation::{FreeSetting, Variation};
 use super::vocabulary::{FieldDoc, Vocabulary};
 use super::words::{listed, shown};
 
@@ -56,6 +57,7 @@ pub struct Notation {
     pub(crate) absent: Absent,
     pub(crate) options: Vec<String>,
     pub(crate) vocabulary: Option<&'static Vocabulary>,
+    pub(crate) variation: Option<Variation>,
 }
 
 impl Notation {
@@ -66,6 +68,7 @@ impl Notation {
             absent: Absent::Required,
             options: Vec::new(),
             vocabulary: None,
+            variation: None,
         }
     }
 
@@ -221,6 +224,13 @@ impl<'r> Fields<'r> {
         }
         if node.is_left_out() {
             node = Node::default();
+        }
+        if let Some(variation) = notation.variation.filter(|_| !node.is_written()) {
+            self.cx.free_settings.borrow_mut().push(FreeSetting {
+                parent: self.path.clone(),
+                name,
+                variation,
+            });
         }
         if matches!(notation.absent, Absent::Required) && !node.is_written() && !self.muted {
             let title = format!("`{}` is missing", name);

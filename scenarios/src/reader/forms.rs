@@ -5,6 +5,7 @@ use super::place::Place;
 use super::raw::{Opened, Origin, Raw};
 use super::resolved::Ron;
 use super::sets::Node;
+use super::variation::{Variation, Varied};
 use super::vocabulary::Vocabulary;
 
 /// What may be written for a field, and what is made of it.
@@ -31,6 +32,17 @@ pub trait Form: Sized {
     /// The same with the place where it is written.
     fn placed(self) -> Placed<Self> {
         Placed(self)
+    }
+
+    /// Declares the values, in RON, that `check --vary-settings` samples if a scenario does not set this
+    /// field. They must preserve the guarantees of the default, except those named with
+    /// [`forfeits`](Varied::forfeits).
+    fn vary(self, values: &'static [&'static str]) -> Varied<Self> {
+        let variation = Variation::of(values);
+        Varied {
+            form: self,
+            variation,
+        }
     }
 }
 
@@ -327,6 +339,7 @@ impl<T, R: FnMut(&mut Fields<'_>) -> T> Form for Built<R> {
             absent: self.default.map_or(Absent::Required, default),
             options: self.names.iter().map(ToString::to_string).collect(),
             vocabulary: self.vocabulary,
+            variation: None,
         }
     }
 

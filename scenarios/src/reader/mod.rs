@@ -26,5 +26,6 @@ pub(crate) mod sets;
 pub(crate) mod syntax;
 pub(crate) mod tokens;
 pub(crate) mod units;
+pub(crate) mod variation;
 pub(crate) mod vocabulary;
 pub(crate) mod words;

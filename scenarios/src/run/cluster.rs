@@ -1,5 +1,6 @@
 //! The cluster that a scenario describes, as the protocol that it chose takes it.
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use abstractions::link::{
@@ -12,7 +13,7 @@ use sim_core::trace::{Recorder, Sink};
 
 use super::plan::{self, Faults};
 
-use crate::format::{self, Layer, Retries, Routing, Scenario, Sentence};
+use crate::format::{self, Layer, Probability, Retries, Routing, Scenario, Sentence};
 use crate::metrics::MEMORY;
 use crate::stage::{Asked, Experiment, Keys, Links, Watched};
 
@@ -49,11 +50,35 @@ pub(super) fn cluster(scenario: &Scenario, latency: Latency, keys: Keys) -> Expe
         setup: plan::setup(scenario, list, latency),
         behaviours,
         links: links(scenario),
+        may_duplicate: may_duplicate(scenario),
         keys,
         jobs: places.map(|place| plan::order(scenario, place)).collect(),
         watched: watched(scenario),
         part: None,
         witness: None,
+    }
+}
+
+/// Returns whether a message from a correct node can reach the protocol more than once.
+fn may_duplicate(scenario: &Scenario) -> bool {
+    let network = &scenario.network;
+    let overrides = network.between.iter().filter_map(|it| it.differs.duplicate);
+    let mut listed = BTreeSet::new();
+    let mut deliveries = network.deliver.iter().flatten();
+    let network_duplicates = overrides
+        .chain([network.duplicate])
+        .any(|p| p != Probability::NEVER)
+        || deliveries.any(|delivery| !listed.insert(&delivery.message));
+    let (format::Links::Built(layer) | format::Links::Weaker(layer)) = scenario.links else {
+        return network_duplicates;
+    };
+    match layer {
+        Layer::FairLoss | Layer::Batching(_) => network_duplicates,
+        Layer::Logged(_) => false,
+        // These retransmit, and a receiver that restarts forgets what it has delivered.
+        Layer::Stubborn { .. } | Layer::Reliable(_) | Layer::Fifo(_) | Layer::Authenticated(_) => {
+            true
+        }
     }
 }
 

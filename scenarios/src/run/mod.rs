@@ -7,6 +7,7 @@
 
 mod breakdown;
 mod cluster;
+mod counterfactual;
 mod explain;
 mod judge;
 mod over_time;
@@ -401,6 +402,9 @@ fn explain(
     }
     let from_trace = |trace: &Trace, known, findings: &mut [Finding]| {
         explain::explain(scenario, (trace, known), &outcome.faults, findings);
+        for finding in findings {
+            counterfactual::clear_unrelated_faults(scenario, outcome, finding);
+        }
         if let Some(panicked) = panicked {
             panicked.why = explain::panic(scenario, trace, &outcome.faults);
         }

@@ -12,6 +12,10 @@ use crate::run::{Options, Run, run_into};
 /// What trouble can be drawn for a scenario.
 #[derive(Clone, Debug)]
 pub struct Chaos {
+    /// The options that this was prepared with.
+    pub(super) settings: ChaosSettings,
+    /// Whether protocol settings and workload operations are sampled too.
+    pub(super) varies_settings: bool,
     pub(super) families: Vec<FaultFamily>,
     left_out: Vec<(FaultFamily, &'static str)>,
     pub(super) nodes: u32,
@@ -111,6 +115,9 @@ impl Chaos {
                 Some("the protocol writes nothing to its disk")
             }
             _ if is_beyond => None,
+            _ if !settings.is_explicit && scenario.protocol.excludes(family).is_some() => {
+                scenario.protocol.excludes(family)
+            }
             FaultFamily::Restarts if !recovers && !settings.is_explicit => Some(
                 "the protocol does not declare the crash-recovery model (`--chaos restarts` injects them anyway)",
             ),
@@ -143,6 +150,8 @@ impl Chaos {
         let mut marks: Vec<&'static str> = calm.marks.keys().copied().collect();
         marks.sort();
         Chaos {
+            settings: settings.clone(),
+            varies_settings: false,
             families: drawn,
             left_out,
             nodes: scenario.nodes,
@@ -166,6 +175,13 @@ impl Chaos {
             messages,
             texts: texts(scenario),
         }
+    }
+
+    /// Also samples the protocol settings that the scenario does not set, and adds operations to its workload.
+    #[must_use]
+    pub fn vary_settings(mut self) -> Chaos {
+        self.varies_settings = true;
+        self
     }
 
     /// The families that were asked for and make no sense here, each with the reason.

@@ -409,7 +409,7 @@ impl Chaos {
 }
 
 /// With two digits or so.
-fn rounded(nanos: u64) -> Span {
+pub(super) fn rounded(nanos: u64) -> Span {
     let digits = nanos.checked_ilog10().unwrap_or(0);
     let unit = 10_u64.pow(digits.saturating_sub(1));
     Span::from_nanos(nanos / unit * unit)

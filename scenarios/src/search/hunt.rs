@@ -9,7 +9,8 @@ use super::Surroundings;
 use super::chaos::Chaos;
 use super::failure::Failure;
 use super::runs::Runs;
-use super::shrink::Progress;
+use super::settings;
+use super::shrink::{Progress, run_silently};
 use crate::format::Scenario;
 use crate::format::{Expectation, Sentence};
 use crate::pool::in_order;
@@ -27,6 +28,17 @@ pub struct Hunt<'h> {
     /// Expectations that are judged in any case, as they are written. Where trouble is drawn, figures are not judged without that: they
     /// were said of the scenario as it is; nor is what the protocol promises only while all is calm.
     pub asked: &'h [String],
+}
+
+/// Number of consecutive seeds that share their settings. Each combination costs one fault-free run, which
+/// calibrates the faults.
+const RUNS_PER_COMBINATION: u64 = 10;
+
+/// A scenario with sampled settings, and the faults that fit it.
+struct Combination {
+    number: u64,
+    scenario: Scenario,
+    chaos: Chaos,
 }
 
 /// A run of a search.
@@ -63,14 +75,21 @@ impl Hunt<'_> {
         let worker = || {
             // Without trouble that is drawn, only the seed is another each time.
             let mut last: Option<Replications> = None;
+            let mut combination: Option<Combination> = None;
             move |turn: u64| {
                 progress().is_continue().then(|| {
                     let seed = runs.seed(turn);
+                    let is_current = |it: &Combination| it.number == seed / RUNS_PER_COMBINATION;
+                    combination = combination
+                        .take()
+                        .filter(is_current)
+                        .or_else(|| self.combination(seed));
+                    let hunt = self.with(combination.as_ref());
                     let again = last.take().filter(|_| self.chaos.is_none());
                     let again = again.and_then(|last| last.with_seed(seed));
                     let mut replications =
-                        again.or_else(|| self.silent(seed).map(Replications::of))?;
-                    let tried = self.judge(seed, &replications.run());
+                        again.or_else(|| hunt.silent(seed).map(Replications::of))?;
+                    let tried = hunt.judge(seed, &replications.run());
                     last = Some(replications);
                     Some(tried)
                 })
@@ -154,7 +173,44 @@ impl Hunt<'_> {
     /// The scenario of a seed, with its trouble; none if that makes no sense.
     #[must_use]
     pub fn scenario(&self, seed: u64) -> Option<Scenario> {
-        self.surroundings.read(&self.tree(seed))
+        let combination = self.combination(seed);
+        self.surroundings
+            .read(&self.with(combination.as_ref()).tree(seed))
+    }
+
+    /// Returns the scenario of a failed run, with only those sampled settings that the failure needs.
+    #[must_use]
+    pub fn scenario_to_shrink(&self, seed: u64, failure: &Failure) -> Option<Scenario> {
+        let still_fails =
+            |scenario: &Scenario| Failure::all(&run_silently(scenario, false)).contains(failure);
+        let failed = self.scenario(seed)?;
+        Some(settings::reset_unneeded(
+            self.surroundings,
+            self.scenario,
+            failed,
+            still_fails,
+        ))
+    }
+
+    /// Samples the settings of a run. Returns `None` if the search does not vary settings.
+    fn combination(&self, seed: u64) -> Option<Combination> {
+        let faults = &self.chaos.filter(|chaos| chaos.varies_settings)?.settings;
+        let number = seed / RUNS_PER_COMBINATION;
+        let scenario = settings::sample(self.surroundings, self.scenario, number)?;
+        Some(Combination {
+            number,
+            chaos: Chaos::new(&scenario, faults),
+            scenario,
+        })
+    }
+
+    /// Returns this search, applied to a combination of settings if there is one.
+    fn with<'c>(&'c self, combination: Option<&'c Combination>) -> Hunt<'c> {
+        Hunt {
+            scenario: combination.map_or(self.scenario, |it| &it.scenario),
+            chaos: combination.map(|it| &it.chaos).or(self.chaos),
+            ..*self
+        }
     }
 
     /// The same with nothing written down.

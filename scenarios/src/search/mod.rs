@@ -19,6 +19,7 @@ mod perturbation;
 mod requests;
 mod runs;
 mod schedule;
+mod settings;
 mod shrink;
 mod simpler;
 mod storm;

@@ -34,7 +34,7 @@ const FEW: usize = 12;
 pub(super) const NODES_MAX: usize = 9;
 
 /// Runs it. Nobody asks why something broke: only whether it did.
-fn run_silently(scenario: &Scenario, record: bool) -> Run {
+pub(super) fn run_silently(scenario: &Scenario, record: bool) -> Run {
     let options = Options {
         record,
         without_reasons: true,
@@ -178,6 +178,7 @@ pub fn shrink(
         "trace",
         Ron::Default(Box::new(Ron::Leaf("Messages".to_owned()))),
     );
+    shrinker.show_implicated_settings(&mut tree);
     tree = surroundings.without_params(tree);
     Shrunk {
         runs: shrinker.runs,
@@ -258,6 +259,22 @@ impl Shrinker<'_> {
             }
             if !changed {
                 return;
+            }
+        }
+    }
+
+    /// Writes out the settings that the run's warnings name, even if they have their default values.
+    fn show_implicated_settings(&self, tree: &mut Ron) {
+        let Some(scenario) = self.surroundings.read(tree) else {
+            return;
+        };
+        let marks = run_silently(&scenario, false).marks;
+        let warnings = marks
+            .keys()
+            .filter_map(|name| scenario.protocol.warning(name));
+        for name in warnings.flat_map(|mark| mark.what.split('`').skip(1).step_by(2)) {
+            if let Some(setting) = tree.field("protocol").and_then(|it| it.field(name)) {
+                setting.written();
             }
         }
     }

@@ -195,6 +195,9 @@ pub trait Cluster {
     /// Accounted bytes of the state of a process: its program and its disk.
     fn state_bytes(&self, node: NodeId) -> u64;
 
+    /// Returns the accounted size of all checkers and metrics, in bytes.
+    fn checker_bytes(&self) -> u64;
+
     /// A write is on the disk of a process. Its row is free afterwards.
     fn apply(&mut self, node: NodeId, write: u32);
 

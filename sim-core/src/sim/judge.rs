@@ -6,6 +6,7 @@ use crate::kernel::port::Port;
 use crate::kernel::property::{End, Fact, Finding, Measure, Moment, Property, Violation};
 use crate::kernel::time::Span;
 
+use super::footprint::bytes_of;
 use super::outcome::Verdict;
 
 /// What is promised in a run with the port `P`. Properties are asked at the edges of the port only, never once a message; invariants
@@ -53,6 +54,16 @@ impl<P: Port> Judge<P> {
             watched: Vec::new(),
             metrics_from: usize::MAX,
         }
+    }
+
+    /// Returns the accounted size of all checkers and metrics, in bytes.
+    pub(super) fn bytes(&self) -> u64 {
+        let size = |watched: &Watched<P>| match &watched.promise {
+            Promise::Port { property, .. } => bytes_of(property),
+            Promise::State { .. } => 0,
+        };
+        // Checkers consist mostly of maps and short strings, which take about three times the bytes that they hash.
+        3 * self.watched.iter().map(size).sum::<u64>()
     }
 
     pub(super) fn is_idle(&self) -> bool {

@@ -392,6 +392,10 @@ impl<P: Node> Cluster for Programs<'_, P> {
         bytes_of(&(program, disk))
     }
 
+    fn checker_bytes(&self) -> u64 {
+        self.judge.bytes()
+    }
+
     fn apply(&mut self, node: NodeId, write: u32) {
         let write = self.values.writes.take(write);
         self.processes[node.index()].disk.apply(write);

@@ -16,8 +16,8 @@ const BYTES_TIMER: u64 = 32;
 /// And of what waits for a process, for a heal, or of what a channel or a job remembers.
 const BYTES_WAITING: u64 = 32;
 
-/// After so many events the states of processes are looked at for the first time since the start, and then whenever there are
-/// twice as many.
+/// Number of events after which the state of processes and checkers is first measured again. Each later
+/// measurement follows after 25% more events.
 pub(super) const FIRST_LOOK: u64 = 1 << 17;
 
 /// So many processes and messages fit into the fast part of any machine's memory.
@@ -149,8 +149,9 @@ impl AnyEngine<'_> {
                 if self.journal.events() < self.look_at {
                     return None;
                 }
-                self.look_at = 2 * self.journal.events();
+                self.look_at = self.journal.events() + self.journal.events() / 4;
                 self.look(self.processes.len());
+                self.state = self.state.saturating_add(self.cluster.checker_bytes());
                 stop = most.min(self.look_at);
                 continue;
             }

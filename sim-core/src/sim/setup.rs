@@ -61,7 +61,7 @@ pub struct Limits {
     pub when_quiescent: bool,
     /// Events, as numbered in the trace.
     pub events: u64,
-    /// Accounted bytes of what is in flight or armed, of the states of processes, and of the overlay: the same on every machine,
+    /// Accounted bytes of what is in flight or armed, of the states of processes and checkers, and of the overlay: the same on every machine,
     /// not what the host hands out. In real time states do not count.
     pub memory: u64,
 }

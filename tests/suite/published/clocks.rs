@@ -55,6 +55,10 @@ impl<P: Port> Listener<P> {
     }
 }
 
+impl<P: Port> std::hash::Hash for Listener<P> {
+    fn hash<H: std::hash::Hasher>(&self, _: &mut H) {}
+}
+
 impl<P: Port> Property<P> for Listener<P> {
     fn see(&mut self, _: Moment, fact: &Fact<'_, P>) -> Result<(), Violation> {
         let heard = match fact {

@@ -17,7 +17,7 @@ const fn ms(ms: u64) -> Span {
 }
 
 /// How often processes entered.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 struct Entries(u64);
 
 impl Property<Exclusion> for Entries {

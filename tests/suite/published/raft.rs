@@ -63,6 +63,10 @@ struct Heard {
     first: Rc<Cell<Option<(SimTime, u64)>>>,
 }
 
+impl std::hash::Hash for Heard {
+    fn hash<H: std::hash::Hasher>(&self, _: &mut H) {}
+}
+
 impl Property<ReplicatedLog<char>> for Heard {
     fn see(
         &mut self,

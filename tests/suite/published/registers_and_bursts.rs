@@ -98,6 +98,10 @@ struct Gaps {
     lengths: Rc<RefCell<Vec<u64>>>,
 }
 
+impl std::hash::Hash for Gaps {
+    fn hash<H: std::hash::Hasher>(&self, _: &mut H) {}
+}
+
 impl Property<Link<u64, FairLoss>> for Gaps {
     fn see(&mut self, _: Moment, fact: &Fact<'_, Link<u64, FairLoss>>) -> Result<(), Violation> {
         if let Fact::Indicated(_, arrival) = fact {

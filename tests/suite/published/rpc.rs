@@ -74,6 +74,10 @@ struct Calls {
 #[derive(Clone, Default)]
 struct CallRecorder(Rc<RefCell<Calls>>);
 
+impl std::hash::Hash for CallRecorder {
+    fn hash<H: std::hash::Hasher>(&self, _: &mut H) {}
+}
+
 impl Property<Rpc<Services>> for CallRecorder {
     fn see(&mut self, moment: Moment, fact: &Fact<'_, Rpc<Services>>) -> Result<(), Violation> {
         let mut calls = self.0.borrow_mut();

@@ -42,6 +42,10 @@ const fn real(count: u64) -> f64 {
 #[derive(Clone, Debug, Default)]
 struct First(Rc<Cell<Option<SimTime>>>);
 
+impl std::hash::Hash for First {
+    fn hash<H: std::hash::Hasher>(&self, _: &mut H) {}
+}
+
 impl Property<Detector<EventuallyAccurate>> for First {
     fn see(
         &mut self,

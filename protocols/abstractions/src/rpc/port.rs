@@ -41,8 +41,8 @@ impl fmt::Display for Key {
 pub enum Outcome<R> {
     /// It was carried out, and this was answered.
     Success(R),
-    /// It was not carried out: every attempt was refused, by a server that had too much to do. Where the links make no
-    /// second copies that is certain; of an attempt that arrived twice, one copy may have been refused and not the other.
+    /// It was not executed: the server rejected every attempt. Over links that can duplicate a request, a client reports
+    /// [`Unknown`](Outcome::Unknown) instead, because the server may reject one copy and execute the other.
     Refused,
     /// It was not carried out: it was not even sent.
     Failed(Cause),

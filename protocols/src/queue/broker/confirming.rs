@@ -62,6 +62,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             self.settings.waits,
             Waits::UntilDelivered | Waits::UntilProcessed
         ) && self.has_come_far(id)
+            && (self.settings.routes.is_none() || self.fully_routed.remove(&id))
         {
             self.confirm(id, Answer::Accepted, fx);
         }

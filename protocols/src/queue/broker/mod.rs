@@ -84,6 +84,9 @@ pub struct Broker<Q> {
     holders: BTreeMap<u64, NodeId>,
     /// Places of messages that a consumer has received, if producers wait for that.
     received: BTreeSet<u64>,
+    /// Unconfirmed messages whose copies were all enqueued in this incarnation. After a restart, the broker may have only some
+    /// copies of a message until its producer retries.
+    fully_routed: BTreeSet<MessageId>,
     /// Changes that wait to be written together.
     block: Vec<Change>,
     /// Changes that the mirror may not have, with their numbers.
@@ -138,6 +141,7 @@ impl<Q> Broker<Q> {
             store: Store::default(),
             holders: BTreeMap::new(),
             received: BTreeSet::new(),
+            fully_routed: BTreeSet::new(),
             block: Vec::new(),
             uncopied: VecDeque::new(),
             unconfirmed: VecDeque::new(),
@@ -245,6 +249,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 let answer = self.on_publish(vec![(id, publish)], fx);
                 if answer == Answer::Refused || self.has_come_far(id) {
                     self.confirm(id, answer, fx);
+                } else if self.settings.routes.is_some() {
+                    self.fully_routed.insert(id);
                 }
             }
             Either::Left(Handover::Batch { id, messages }) if id.producer.node == from => {

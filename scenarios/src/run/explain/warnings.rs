@@ -11,7 +11,7 @@ use crate::run::Reason;
 impl Story<'_> {
     /// Returns the first relevant occurrence of each mark that the protocol declares as a warning.
     ///
-    /// If something never happened, every warning since its request is relevant. Otherwise a warning is
+    /// If something never happened, every warning is relevant. Otherwise a warning is
     /// relevant only if the same step sent a message that contains `name`.
     pub(super) fn warnings(&self, name: Option<&str>) -> Vec<Reason> {
         let evidence = self.evidence;
@@ -25,7 +25,7 @@ impl Story<'_> {
         let mut found = BTreeMap::new();
         for record in records() {
             if let What::Mark(mark) = record.what
-                && (never_happened && record.id > self.root || steps.contains(&record.cause))
+                && (never_happened || steps.contains(&record.cause))
                 && let Some(mark) = evidence
                     .scenario
                     .protocol

@@ -30,7 +30,7 @@ impl<'a, P: Port> Fact<'a, P> {
 ///
 /// Many ports differ only in what they guarantee: a property that is written for one of them, and looks at the others through
 /// this, is compiled once.
-#[derive(Clone)]
+#[derive(Clone, Hash)]
 pub struct Adapted<P: Port, Q: Port> {
     property: Box<dyn Property<Q>>,
     request: fn(&Req<P>) -> Option<&Req<Q>>,

@@ -7,6 +7,7 @@ use crate::kernel::id::NodeId;
 use crate::kernel::port::Port;
 
 /// Asks a property of some processes: nothing is asked of the others, and what they say means nothing.
+#[derive(Hash)]
 pub struct Among<P: Port> {
     property: Box<dyn Property<P>>,
     /// The others, until the property has been told of them.

@@ -9,6 +9,7 @@ use crate::kernel::port::Port;
 /// A property about *correct* processes requires nothing of a node that has omitted a message. From
 /// the first omission on, this wrapper also runs a copy of the checker that treats all such nodes as
 /// correct, and compares the two results.
+#[derive(Hash)]
 pub struct ReportExemptions<P: Port> {
     property: Box<dyn Property<P>>,
     omitting: Vec<NodeId>,

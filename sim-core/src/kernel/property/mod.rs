@@ -33,7 +33,7 @@
 //! }
 //!
 //! /// Whatever a correct process asks is answered, and nothing else.
-//! #[derive(Clone, Default)]
+//! #[derive(Clone, Default, Hash)]
 //! struct Answered {
 //!     failures: FailurePattern,
 //!     questions: Obligations<(NodeId, u64)>,
@@ -101,6 +101,7 @@ mod most;
 mod obligations;
 
 use std::collections::BTreeMap;
+use std::hash::{Hash, Hasher};
 
 use super::distribution::Distribution;
 use super::id::NodeId;
@@ -406,8 +407,8 @@ impl Measure {
     }
 }
 
-/// One promise of the port `P`, judged while the run goes on. It is `Clone`, so that a run can be forked with all that its
-/// properties have seen.
+/// One promise of the port `P`, judged while the run goes on. It must be `Clone`, so that a run can be forked, and `Hash`, so
+/// that its memory can be measured.
 pub trait Property<P: Port>: Fork<P> {
     /// Takes one fact. A safety property says at once when it is broken.
     ///
@@ -419,15 +420,29 @@ pub trait Property<P: Port>: Fork<P> {
     fn finish(&mut self, end: &End) -> Finding;
 }
 
-/// A property that can be copied behind a pointer. Everything that is `Clone` can.
+/// `Clone` and `Hash` for a boxed property. It is implemented for every property that derives both.
+#[diagnostic::on_unimplemented(note = "add `#[derive(Clone, Hash)]` to `{Self}`")]
 pub trait Fork<P: Port> {
-    /// A property that has seen the same.
+    /// Returns a copy with the same state.
     fn fork(&self) -> Box<dyn Property<P>>;
+
+    /// Feeds the state to a hasher. The engine counts these bytes against the memory limit.
+    fn hash_state(&self, hasher: &mut dyn Hasher);
 }
 
-impl<P: Port, T: Property<P> + Clone + 'static> Fork<P> for T {
+impl<P: Port, T: Property<P> + Clone + Hash + 'static> Fork<P> for T {
     fn fork(&self) -> Box<dyn Property<P>> {
         Box::new(self.clone())
+    }
+
+    fn hash_state(&self, mut hasher: &mut dyn Hasher) {
+        self.hash(&mut hasher);
+    }
+}
+
+impl<P: Port> Hash for dyn Property<P> {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.hash_state(hasher);
     }
 }
 

@@ -9,6 +9,7 @@ use crate::kernel::summary::nodes;
 
 /// Asks a property of most processes. Whoever is to blame for a violation, or was left out, is excused from then on, as long as there
 /// are not too many.
+#[derive(Hash)]
 pub struct Most<P: Port> {
     property: Box<dyn Property<P>>,
     /// So many may be excused.

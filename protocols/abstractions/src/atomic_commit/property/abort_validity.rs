@@ -8,7 +8,7 @@ use crate::atomic_commit::port::{AtomicCommit, Outcome};
 use crate::consensus::{Decide, Propose};
 
 /// The checker.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct AbortValidity {
     failures: FailurePattern,
     /// Somebody has proposed to abort, has crashed or has failed.

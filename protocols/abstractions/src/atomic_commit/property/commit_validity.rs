@@ -10,7 +10,7 @@ use crate::atomic_commit::port::{AtomicCommit, Outcome};
 use crate::consensus::{Decide, Propose};
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct CommitValidity {
     nodes: u32,
     failures: FailurePattern,

@@ -14,7 +14,7 @@ use crate::clock::port::{Clocked, Said};
 const EVENTS_MAX: usize = 1_024;
 
 /// The history of a group.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Causality<P, T> {
     events: Vec<StampedEvent<P, T>>,
     /// The last event of each process.
@@ -27,7 +27,7 @@ pub(super) struct Causality<P, T> {
 }
 
 /// One event.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct StampedEvent<P, T> {
     pub(super) node: NodeId,
     pub(super) said: Said<P, T>,

@@ -13,7 +13,7 @@ use crate::clock::Timestamp;
 use crate::clock::port::Clocked;
 
 /// What is asked of stamps.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Rule {
     /// The clock condition: what happened before has the smaller stamp.
     Consistent,
@@ -22,7 +22,7 @@ pub enum Rule {
 }
 
 /// The checker. It compares every two of the first 1,024 events.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct ClockCondition<P, T> {
     rule: Rule,
     history: Causality<P, T>,

@@ -13,7 +13,7 @@ use sim_core::kernel::summary::summary;
 use crate::consensus::port::Decide;
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Agreement<V> {
     /// What a process decided counts after its crash, too.
     uniform: bool,

@@ -11,13 +11,13 @@ use sim_core::kernel::summary::summary;
 use crate::consensus::port::Decide;
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Integrity<V> {
     failures: FailurePattern,
     decided: BTreeMap<NodeId, Decision<V>>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Decision<V> {
     value: V,
     at: Moment,

@@ -14,7 +14,7 @@ use sim_core::kernel::time::SimTime;
 use crate::consensus::port::{Decide, Propose};
 
 /// The observer.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct Measures {
     first: Option<SimTime>,
     decided: BTreeSet<NodeId>,

@@ -22,7 +22,7 @@ pub enum Due {
 }
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Termination {
     nodes: u32,
     due: Due,

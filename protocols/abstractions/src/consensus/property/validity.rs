@@ -10,7 +10,7 @@ use sim_core::kernel::summary::summary;
 use crate::consensus::port::{Decide, Propose};
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Validity<V> {
     failures: FailurePattern,
     proposed: BTreeSet<V>,

@@ -18,7 +18,7 @@ use super::suspicions::Suspicions;
 use crate::detector::port::{Detector, Opinion};
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct EventualStrongAccuracy {
     suspicions: Suspicions,
     /// For each observer and suspect, the revoked suspicion that lasted longest after the system had stabilized.
@@ -27,7 +27,7 @@ pub struct EventualStrongAccuracy {
 }
 
 /// A suspicion that was taken back.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 struct Lifted {
     suspect: NodeId,
     observer: NodeId,

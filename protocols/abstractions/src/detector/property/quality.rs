@@ -15,7 +15,7 @@ use sim_core::kernel::time::SimTime;
 use crate::detector::port::{Detector, Opinion};
 
 /// Sees who is suspected, and whether rightly. What failed processes say does not count.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct Quality {
     failures: FailurePattern,
     /// Who is down, since when, and whether somebody has suspected it since.

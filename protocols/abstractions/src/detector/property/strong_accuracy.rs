@@ -8,7 +8,7 @@ use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Pro
 use crate::detector::port::{Detector, Opinion};
 
 /// The checker.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct StrongAccuracy {
     failures: FailurePattern,
     suspicions: u64,

@@ -16,7 +16,7 @@ use super::suspicions::Suspicions;
 use crate::detector::port::Detector;
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct StrongCompleteness {
     suspicions: Suspicions,
 }

@@ -9,7 +9,7 @@ use sim_core::kernel::property::{Disruptions, Fact, FailurePattern, Moment};
 use crate::detector::port::{Detector, Opinion};
 
 /// The suspicions in force: an entry each, so that a detector that is seldom wrong costs next to nothing.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Suspicions {
     nodes: u32,
     /// Suspected process, who suspects it, and since when.

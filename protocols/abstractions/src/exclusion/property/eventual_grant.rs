@@ -15,7 +15,7 @@ use sim_core::kernel::property::{
 use super::exclusive::{Exclusive, Turn, Wish};
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct EventualGrant<P> {
     /// Who has asked and waits.
     waiting: Obligations<NodeId>,

@@ -13,7 +13,7 @@ use sim_core::kernel::time::SimTime;
 use crate::exclusion::port::{Demand, Exclusion, Notice};
 
 /// The observer.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct Measures {
     /// Who waits, since when.
     waiting: BTreeMap<NodeId, SimTime>,

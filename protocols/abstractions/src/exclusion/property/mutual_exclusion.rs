@@ -13,7 +13,7 @@ use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Pro
 use super::exclusive::{Exclusive, Turn};
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct MutualExclusion<P> {
     /// Whose turn it is, since when.
     holders: BTreeMap<NodeId, Moment>,

@@ -14,7 +14,7 @@ use sim_core::kernel::time::SimTime;
 use crate::exclusion::port::{Demand, Exclusion, Notice};
 
 /// The checker.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct RequestOrder {
     /// Who waits, since when.
     waiting: BTreeMap<NodeId, SimTime>,

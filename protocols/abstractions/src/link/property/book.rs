@@ -16,7 +16,7 @@ use sim_core::kernel::summary::{counted, summary};
 use super::Port;
 
 /// A message, its sender and its receiver. Several that look alike share a page.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Trip<M> {
     pub(super) from: NodeId,
     pub(super) to: NodeId,
@@ -32,14 +32,14 @@ impl<M: fmt::Display> fmt::Display for Trip<M> {
 }
 
 /// What a fact is to a link: one message leaves, or one is delivered.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Step {
     Sent,
     Delivered,
 }
 
 /// How often a message was sent and has arrived, and when, as far as it matters to the checker.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Hash)]
 pub(super) struct Page {
     pub(super) sent: u32,
     pub(super) sent_at: Option<Moment>,
@@ -57,6 +57,13 @@ pub(super) struct Book<M> {
     /// How often a partition has healed or a process gone on.
     pub(super) repairs: u32,
     pub(super) pages: BTreeMap<Trip<M>, Page>,
+}
+
+/// Skips the overlay, which is constant and shared with the engine.
+impl<M: core::hash::Hash> core::hash::Hash for Book<M> {
+    fn hash<H: core::hash::Hasher>(&self, hasher: &mut H) {
+        (&self.failures, self.repairs, &self.pages).hash(hasher);
+    }
 }
 
 impl<M: Payload> Book<M> {

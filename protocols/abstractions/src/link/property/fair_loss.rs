@@ -16,7 +16,7 @@ use super::book::{Book, Page, Step};
 pub const OFTEN: u32 = 100;
 
 /// The checker. It notes when a message had been sent often enough since the last repair, and when the first copy came.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct FairDelivery<M>(pub(super) Book<M>);
 
 impl<M: Payload> Property<Port<M>> for FairDelivery<M> {

@@ -16,7 +16,7 @@ use super::Port;
 use super::book::{Book, Step};
 
 /// The checker. It remembers only what has not been delivered yet.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct FifoDelivery<M> {
     book: Book<M>,
     lines: BTreeMap<Ends, Line<M>>,
@@ -25,14 +25,14 @@ pub(super) struct FifoDelivery<M> {
     bound: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Ends {
     from: NodeId,
     to: NodeId,
 }
 
 /// What one process sends to another.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Line<M> {
     /// The number of the next message.
     next: u64,

@@ -13,7 +13,7 @@ use super::Port;
 use super::book::{Book, Step};
 
 /// The checker. It notes when a message was sent and when a copy came, the last time each.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct FiniteDuplication<M>(pub(super) Book<M>);
 
 impl<M: Payload> Property<Port<M>> for FiniteDuplication<M> {

@@ -10,7 +10,7 @@ use super::Port;
 use super::book::{Book, Step};
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct NoCreation<M> {
     /// What comes in the name of a process that deviates counts too. One that has only crashed has not begun to lie: its name
     /// stays protected in any case.

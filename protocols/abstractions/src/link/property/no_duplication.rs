@@ -13,7 +13,7 @@ use super::Port;
 use super::book::{Book, Step};
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct NoDuplication<M> {
     pub(super) book: Book<M>,
     pub(super) deliveries: u64,

@@ -11,7 +11,7 @@ use super::book::{Book, Step};
 use super::{Port, Senders};
 
 /// The checker. It notes how often a message was sent and how many of these have arrived, and when the last did.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct ReliableDelivery<M> {
     pub(super) senders: Senders,
     pub(super) book: Book<M>,

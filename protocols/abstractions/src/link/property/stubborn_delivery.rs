@@ -13,7 +13,7 @@ use super::Port;
 use super::book::{Book, Page, Step};
 
 /// The checker. It notes how often a message has been delivered since it was sent last, and when the last time was.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct StubbornDelivery<M>(pub(super) Book<M>);
 
 impl<M: Payload> Property<Port<M>> for StubbornDelivery<M> {

@@ -13,7 +13,7 @@ use crate::messaging::MessageId;
 use crate::messaging::port::{End as Ending, Messaging, Progress};
 
 /// The observer. It remembers what was published as long as the broker may have it.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct Acceptance {
     failures: FailurePattern,
     published: BTreeMap<MessageId, SimTime>,

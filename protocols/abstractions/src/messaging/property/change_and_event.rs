@@ -11,7 +11,7 @@ use crate::messaging::{MessageId, Producing};
 use crate::seen::Seen;
 
 /// What is not to be missing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Missing {
     /// The event of a change that was committed.
     Event,
@@ -20,7 +20,7 @@ pub enum Missing {
 }
 
 /// The checker. A crash releases nobody: it is what this is about.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct ChangeAndEvent {
     missing: Missing,
     failures: FailurePattern,

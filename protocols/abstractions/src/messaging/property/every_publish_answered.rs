@@ -10,7 +10,7 @@ use crate::messaging::MessageId;
 use crate::messaging::port::{Messaging, Progress};
 
 /// The checker.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct EveryPublishAnswered {
     failures: FailurePattern,
     published: Obligations<MessageId>,

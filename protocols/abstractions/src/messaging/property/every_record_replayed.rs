@@ -14,7 +14,7 @@ use crate::messaging::{MessageId, Producing, Replay};
 use crate::seen::Seen;
 
 /// The checker. It judges replays from the beginning.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct EveryRecordReplayed {
     failures: FailurePattern,
     /// Accepted, and not deleted.

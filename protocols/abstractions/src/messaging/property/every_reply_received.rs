@@ -10,7 +10,7 @@ use crate::messaging::MessageId;
 use crate::messaging::port::{Messaging, Progress};
 
 /// The checker. A crash releases nobody: it is what this is about.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct EveryReplyReceived {
     failures: FailurePattern,
     requested: Obligations<MessageId>,

@@ -14,7 +14,7 @@ use crate::messaging::port::{Demand, Messaging, Progress};
 use crate::messaging::{MessageId, QUEUES_MAX};
 
 /// The checker. It has nothing to judge where nobody counts.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct ExactCounts {
     repeats: Repeats,
     /// The key that each producer was asked to publish last.
@@ -29,7 +29,7 @@ pub struct ExactCounts {
     counted: bool,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 struct Counts {
     accepted: u64,
     /// Published, and not accepted: the log may have them or not, for a copy of what was refused may have been taken.

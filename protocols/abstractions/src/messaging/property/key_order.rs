@@ -12,7 +12,7 @@ use crate::messaging::{MessageId, Producing};
 use crate::seen::Seen;
 
 /// The checker. A message that is processed once more is none that is late.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct KeyOrder {
     failures: FailurePattern,
     /// When each message was published.

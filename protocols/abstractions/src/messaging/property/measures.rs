@@ -14,7 +14,7 @@ use crate::messaging::MessageId;
 use crate::messaging::port::{End as Ending, Messaging, Progress};
 
 /// The observer. It remembers messages that are under way.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct Measures {
     repeats: Repeats,
     published: BTreeMap<MessageId, SimTime>,

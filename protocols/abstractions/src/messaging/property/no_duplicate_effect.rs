@@ -11,7 +11,7 @@ use crate::messaging::port::{Demand, Messaging, Progress};
 use crate::messaging::{MessageId, Replay};
 
 /// The checker. It remembers when each message was processed.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct NoDuplicateEffect {
     repeats: Repeats,
     /// When it was last processed, and how often.

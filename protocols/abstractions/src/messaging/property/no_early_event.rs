@@ -9,7 +9,7 @@ use crate::messaging::{MessageId, Producing};
 use crate::seen::Seen;
 
 /// The checker.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct NoEarlyEvent {
     failures: FailurePattern,
     /// Events that tell of a change.

@@ -7,7 +7,7 @@ use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Pro
 use crate::messaging::port::{Messaging, Progress};
 
 /// The checker. It has nothing to judge where all may know everything.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct NoLeakedField {
     failures: FailurePattern,
     learned: u64,

@@ -16,7 +16,7 @@ use crate::messaging::port::{End as Ending, Messaging, Progress};
 use crate::seen::Seen;
 
 /// The checker.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct NoLostMessage {
     failures: FailurePattern,
     /// Published, neither accepted nor done: the message, and the number of the queue in which this copy of it is.

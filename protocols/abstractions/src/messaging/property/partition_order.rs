@@ -10,7 +10,7 @@ use crate::messaging::{MessageId, Producing};
 use crate::seen::Seen;
 
 /// The checker. A record that is processed once more is none that is late, nor is one that stands where another was: the log has lost that.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct PartitionOrder {
     failures: FailurePattern,
     processed: Seen<Producing>,

@@ -8,7 +8,7 @@ use sim_core::kernel::property::{Fact, FailurePattern, Moment};
 use crate::messaging::port::{Messaging, Progress};
 
 /// Who recovers, or takes over from another, and when.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Repeats {
     failures: FailurePattern,
     /// Who answers for the results in a log, since when, and the number with which it took over.

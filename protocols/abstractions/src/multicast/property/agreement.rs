@@ -7,7 +7,7 @@ use super::Port;
 use super::message_table::{MessageTable, Owed};
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Agreement<P> {
     /// RB4 is about what correct processes deliver. URB4 is about what any process delivers that does not deviate from its
     /// algorithm: one that does may say what it likes.

@@ -21,7 +21,7 @@ use super::{Port, kept};
 use crate::multicast::port::{Cast, Deliver};
 
 /// The checker. It remembers only what somebody has not delivered yet.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct CastOrder<P> {
     /// Casts of different processes are in order as well.
     causal: bool,

@@ -15,7 +15,7 @@ use sim_core::kernel::property::{Fact, FailurePattern, Moment};
 use super::Port;
 
 /// A queue for each process that casts.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct CastQueues<P> {
     nodes: u32,
     failures: FailurePattern,
@@ -23,14 +23,14 @@ pub(super) struct CastQueues<P> {
 }
 
 /// The first `count` casts of a process may have caused another cast.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Cause {
     pub(super) origin: NodeId,
     pub(super) count: u64,
 }
 
 /// The casts of one process.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct CastQueue<P> {
     /// How many casts all correct processes have delivered: these are forgotten.
     settled: u64,
@@ -42,7 +42,7 @@ struct CastQueue<P> {
 }
 
 /// Which cast of its origin a delivery belongs to.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Position<P> {
     /// The next one in the order.
     Next(Vec<Cause>),

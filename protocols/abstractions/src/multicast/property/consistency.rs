@@ -24,7 +24,7 @@ use super::message_table::DeliveryCounts;
 use crate::multicast::port::Deliver;
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Consistency<P> {
     nodes: u32,
     failures: FailurePattern,
@@ -33,7 +33,7 @@ pub(super) struct Consistency<P> {
 }
 
 /// What came from one origin.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct OriginRecord<P> {
     casts: usize,
     /// Each payload, with those who delivered it: a bit a process.

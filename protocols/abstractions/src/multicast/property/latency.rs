@@ -22,7 +22,7 @@ use crate::multicast::port::{Cast, Deliver, Multicast};
 /// delivery at a process is taken for that of the first, and so on.
 ///
 /// A message is forgotten when everybody has delivered it; until then it costs a bit a process.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Latency<P> {
     table: MessageTable<P>,
     /// Of messages that look alike: when all but the last were cast.

@@ -17,7 +17,7 @@ use crate::multicast::port::{Cast, Deliver, Multicast};
 const LEADS_MAX: usize = 8;
 
 /// A record for each message that was cast or delivered in a group.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct MessageTable<P> {
     pub(super) nodes: u32,
     pub(super) failures: FailurePattern,
@@ -26,7 +26,7 @@ pub(super) struct MessageTable<P> {
 }
 
 /// What has happened to one message, or to several that look alike.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct MessageRecord {
     /// How often it was cast, and the last time.
     pub(super) casts: u32,
@@ -45,7 +45,7 @@ pub(super) struct MessageRecord {
 }
 
 /// How often each process has delivered a message: a bit for the first time, a number only for more.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct DeliveryCounts {
     once: Vec<u64>,
     more: BTreeMap<NodeId, u32>,
@@ -140,7 +140,7 @@ impl<P: Payload> MessageTable<P> {
 }
 
 /// Who owes the delivery of a message, and since when.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Owed {
     pub(super) since: Moment,
     /// Only who was a member then owes it.

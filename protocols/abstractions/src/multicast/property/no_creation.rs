@@ -15,7 +15,7 @@ use super::Port;
 use crate::multicast::port::{Cast, Deliver};
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct NoCreation<P> {
     cast: BTreeSet<(NodeId, P)>,
     failures: FailurePattern,

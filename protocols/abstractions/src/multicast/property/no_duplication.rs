@@ -16,7 +16,7 @@ use super::message_table::{MessageRecord, MessageTable};
 use crate::multicast::port::Deliver;
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct NoDuplication<P> {
     table: MessageTable<P>,
     deliveries: u64,

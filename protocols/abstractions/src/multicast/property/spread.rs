@@ -21,7 +21,7 @@ use crate::multicast::port::Multicast;
 /// that began after the first cast, up to the one of the last delivery; `throughput` is what was delivered a second.
 ///
 /// Of a part of the run, what is due is what was cast in it, to those who were correct then.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Spread<P> {
     table: MessageTable<P>,
     period: Option<Span>,

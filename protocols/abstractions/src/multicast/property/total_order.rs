@@ -25,7 +25,7 @@ use crate::multicast::port::{Cast, Deliver};
 const RECENT_MAX: usize = 64;
 
 /// The checker. It remembers only what somebody has not delivered yet.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct SameOrder<P> {
     nodes: u32,
     failures: FailurePattern,
@@ -38,7 +38,7 @@ pub(super) struct SameOrder<P> {
 }
 
 /// A message, or several that look alike, that not everybody has delivered.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 struct OpenMessage {
     casts: usize,
     /// For each cast that somebody has delivered: at which place each process has, from 1; 0 if it has not.
@@ -46,7 +46,7 @@ struct OpenMessage {
 }
 
 /// What one process has delivered.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct DeliveryLog<P> {
     /// How many messages.
     length: u64,

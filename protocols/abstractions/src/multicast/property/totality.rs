@@ -20,7 +20,7 @@ use super::{Agreement, Port};
 use crate::multicast::port::Deliver;
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Totality<P> {
     /// Tells what counts as a delivery: no duplicate, and nothing that a recovering process reads from its log.
     table: MessageTable<P>,

@@ -16,7 +16,7 @@ pub enum Whom {
 }
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Validity<P> {
     pub(super) whom: Whom,
     pub(super) table: MessageTable<P>,

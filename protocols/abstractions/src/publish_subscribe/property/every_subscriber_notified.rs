@@ -15,7 +15,7 @@ use crate::publish_subscribe::port::{Demand, Notice, PubSub};
 use crate::publish_subscribe::{Pattern, Topic};
 
 /// The checker.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct EverySubscriberNotified {
     /// It is enough if the publisher is told who has not heard of its event.
     or_told: bool,

@@ -15,7 +15,7 @@ use crate::publish_subscribe::port::{Notice, PubSub};
 use crate::seen::Seen;
 
 /// The observer. A client hears of an event once: what it says again is a copy, or comes from its journal.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct Latency {
     published: BTreeMap<MessageId, SimTime>,
     /// Who has heard of the events of whom.

@@ -10,7 +10,7 @@ use crate::publish_subscribe::port::{Notice, PubSub};
 use crate::seen::Seen;
 
 /// The checker.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct NoDuplicateNotice {
     failures: FailurePattern,
     /// Who has heard of the events of whom.

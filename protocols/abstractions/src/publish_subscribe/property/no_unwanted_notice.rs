@@ -10,7 +10,7 @@ use crate::publish_subscribe::port::{Demand, Notice, PubSub};
 use crate::publish_subscribe::{Pattern, Watch};
 
 /// The checker. A subscription that has ended is one that was asked for: its last events may be under way.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct NoUnwantedNotice {
     failures: FailurePattern,
     asked: BTreeMap<NodeId, BTreeSet<Pattern>>,

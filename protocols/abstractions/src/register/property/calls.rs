@@ -10,7 +10,7 @@ use crate::register::port::{Operation, Register, Reply};
 
 /// Turns facts into calls that begin and end. Nothing is asked of a process that has failed, and who crashes has forgotten what it
 /// was asked for.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Calls<V> {
     failures: FailurePattern,
     open: BTreeMap<NodeId, VecDeque<Call<V>>>,
@@ -19,7 +19,7 @@ pub(super) struct Calls<V> {
 }
 
 /// One operation.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Call<V> {
     /// Its place among all, from 1.
     pub(super) number: u32,

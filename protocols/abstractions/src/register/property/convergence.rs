@@ -18,7 +18,7 @@ use super::shown;
 use crate::register::port::{Operation, Register, Reply};
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Convergence<V> {
     nodes: u32,
     failures: FailurePattern,

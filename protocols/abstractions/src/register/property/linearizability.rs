@@ -69,7 +69,7 @@ impl<V: Payload> Service for Cell<V> {
 }
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Linearizability<V: Payload> {
     calls: Calls<V>,
     checker: OfCalls<Cell<V>>,

@@ -11,7 +11,7 @@ use super::regularity::Regularity;
 use crate::register::port::Register;
 
 /// The observer.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Measures<V> {
     regularity: Regularity<V>,
     stale: u64,

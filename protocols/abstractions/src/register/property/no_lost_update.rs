@@ -33,7 +33,7 @@ pub enum Whose {
 }
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct NoLostUpdate<V> {
     whose: Whose,
     /// How often each value was written.
@@ -44,7 +44,7 @@ pub struct NoLostUpdate<V> {
 }
 
 /// One process in its present life.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Process<V> {
     content: Vec<V>,
     seen: BTreeMap<V, FirstSeen>,
@@ -55,7 +55,7 @@ struct Process<V> {
 }
 
 /// When a process saw a value first.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 struct FirstSeen {
     /// Its place among all that the process saw.
     place: usize,
@@ -63,7 +63,7 @@ struct FirstSeen {
     own: bool,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Write<V> {
     value: V,
     /// How many values its writer had seen before.

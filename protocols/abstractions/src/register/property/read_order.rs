@@ -15,7 +15,7 @@ use crate::register::port::{Operation, Register, Reply};
 const KEPT_MAX: usize = 1 << 16;
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct ReadOrder<V> {
     calls: Calls<V>,
     /// When a value was written: from its first event to its last. `None` if it was written more than once.
@@ -27,7 +27,7 @@ pub struct ReadOrder<V> {
     reads: u64,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Newest<V> {
     begun: u64,
     value: V,

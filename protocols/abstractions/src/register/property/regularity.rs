@@ -15,7 +15,7 @@ use super::shown;
 use crate::register::port::{Operation, Register, Reply};
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Regularity<V> {
     calls: Calls<V>,
     /// Those that a read may return, and the last ones that overwrote others.
@@ -23,7 +23,7 @@ pub struct Regularity<V> {
     reads: u64,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Write<V> {
     /// The call; 0 is the state before the first write.
     number: u32,

@@ -10,7 +10,7 @@ use super::calls::{Calls, Step};
 use crate::register::port::{Operation, Register};
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Termination<V> {
     calls: Calls<V>,
     open: Obligations<u32, Operation<V>>,

@@ -17,7 +17,7 @@ use crate::replicated_log::port::{Notice, ReplicatedLog};
 pub(super) const KEPT_MAX: usize = 1 << 16;
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct LogAgreement<C> {
     failures: FailurePattern,
     /// The command at an index, and who said it first, when.

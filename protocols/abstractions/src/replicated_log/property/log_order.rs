@@ -10,7 +10,7 @@ use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Pro
 use crate::replicated_log::port::{Notice, ReplicatedLog};
 
 /// The checker.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct LogOrder {
     failures: FailurePattern,
     /// The last index of each process in its present life.

@@ -15,7 +15,7 @@ use sim_core::kernel::time::SimTime;
 use crate::replicated_log::port::{Demand, Notice, ReplicatedLog};
 
 /// The observer.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Measures<C> {
     leader: Option<NodeId>,
     /// Since when nobody leads.

@@ -17,7 +17,7 @@ use super::log_agreement::KEPT_MAX;
 use crate::replicated_log::port::{Demand, Notice, ReplicatedLog};
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct NoLostCommand<C> {
     failures: FailurePattern,
     /// Pending requests, by command and the event of the request.

@@ -13,7 +13,7 @@ use crate::replicated_log::port::{Notice, ReplicatedLog};
 const KEPT_MAX: usize = 4096;
 
 /// The checker.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct SingleLeader {
     failures: FailurePattern,
     /// Who leads in a term, and since when that is known.

@@ -14,7 +14,7 @@ use crate::rpc::port::{Key, Rpc};
 use crate::rpc::service::Service;
 
 /// The checker.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct AtMostOnceEffect {
     observer: Observer,
     effects: EffectSet,
@@ -27,7 +27,7 @@ pub struct AtMostOnceEffect {
 ///
 /// A call that only reads has none and leaves a gap between those that had: it is put in as soon as it begins, so that
 /// nothing is to be remembered of it.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct EffectSet {
     had: CallSet,
     /// When the last effects were, to say when a call had its first.

@@ -20,7 +20,7 @@ const GRACE_PERIOD: Span = Span::from_secs(1);
 /// `success_ratio` covers only the calls that ended, so it stays at 1 during an outage in which
 /// clients keep retrying. A stall starts when a call begins and ends with the next success of any
 /// client, so in a healthy system each stall is at most one call's latency.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct Availability {
     observer: Observer,
     pending: BTreeSet<Key>,

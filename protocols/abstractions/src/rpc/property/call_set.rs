@@ -10,13 +10,13 @@ use crate::rpc::port::Key;
 ///
 /// Numbers are kept in blocks of 64. A block that is full, and before which all are, is forgotten; so a set into which nearly
 /// all calls get takes a few words a client, and one that calls get into here and there a block for 64 of them at most.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct CallSet {
     /// By client, life and part: each counts for itself.
     clients: BTreeMap<(NodeId, u32, u32), ClientBlocks>,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 struct ClientBlocks {
     /// So many blocks from the first are full.
     full: u32,

@@ -15,7 +15,7 @@ use crate::rpc::port::{Key, Rpc};
 use crate::rpc::service::Service;
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct DeadlineRespected<S: Service> {
     observer: Observer,
     open: BTreeMap<Key, Open<S::Request>>,
@@ -25,7 +25,7 @@ pub struct DeadlineRespected<S: Service> {
 }
 
 /// A call under way that has a deadline.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Open<Q> {
     since: Moment,
     request: Q,

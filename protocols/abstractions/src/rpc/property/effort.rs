@@ -16,7 +16,7 @@ use crate::rpc::service::Service;
 /// carried out, `success_ratio` is the share of those that succeeded among those that ended, and `throughput` how many succeeded a
 /// second. Failed clients and servers
 /// are not counted, and no effect that a server reads from its log.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct Effort {
     observer: Observer,
     begun: u64,

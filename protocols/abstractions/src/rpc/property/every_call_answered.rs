@@ -15,7 +15,7 @@ use crate::rpc::port::{Key, Rpc};
 use crate::rpc::service::Service;
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct EveryCallAnswered<S: Service> {
     observer: Observer,
     waiting: Obligations<Waiting<S::Request>, S::Request>,
@@ -23,7 +23,7 @@ pub struct EveryCallAnswered<S: Service> {
 }
 
 /// What a client waits for.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum Waiting<Q> {
     /// A call that it is asked for begins. Of requests that look alike the oldest begins first.
     Begin(NodeId, Q, Moment),

@@ -17,7 +17,7 @@ use crate::rpc::port::{Key, Outcome, Rpc};
 use crate::rpc::service::Service;
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct ExactlyOnceEffect<S: Service> {
     observer: Observer,
     effects: EffectSet,
@@ -26,7 +26,7 @@ pub struct ExactlyOnceEffect<S: Service> {
 }
 
 /// A call that has had no effect.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Owed<Q> {
     request: Q,
     /// Its client was told that it succeeded.

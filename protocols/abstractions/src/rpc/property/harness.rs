@@ -28,7 +28,7 @@ pub(super) struct Harness<T, S: Service = Counter> {
 type Checker<S> = Box<dyn Property<Rpc<S>>>;
 
 /// All checkers at once.
-#[derive(Clone)]
+#[derive(Clone, Hash)]
 pub(super) struct All<S: Service> {
     checkers: Vec<(&'static str, Checker<S>)>,
     violated: Vec<&'static str>,

@@ -21,7 +21,7 @@ use crate::rpc::port::{Executed, Key, Outcome, Rpc};
 use crate::rpc::service::Service;
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct HonestOutcome<S: Service> {
     observer: Observer,
     /// Calls under way.
@@ -32,7 +32,7 @@ pub struct HonestOutcome<S: Service> {
 }
 
 /// A call under way.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Open<S: Service> {
     request: S::Request,
     /// What servers answered.

@@ -20,7 +20,7 @@ use crate::rpc::service::Service;
 /// look quick for it. A crash ends the calls of a client, and what a failed client says means nothing.
 ///
 /// Only calls under way are remembered.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Latency<S> {
     observer: Observer,
     /// When calls began that have not ended.

@@ -13,7 +13,7 @@ use crate::rpc::port::{Key, Rpc};
 use crate::rpc::service::Service;
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct NoLostCall<S: Service> {
     observer: Observer,
     calls: Obligations<Key, S::Request>,

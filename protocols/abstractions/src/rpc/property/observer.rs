@@ -17,7 +17,7 @@ use crate::rpc::port::{Call, EffectNumber, Executed, Key, Outcome, Progress, Rpc
 use crate::rpc::service::Service;
 
 /// Turns facts into observations, and keeps what it needs to know of the processes for that.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Observer {
     pub(super) failures: FailurePattern,
     /// The number of the last effect of each server.
@@ -26,7 +26,7 @@ pub(super) struct Observer {
 }
 
 /// The last effects on a state that has replicas, with their numbers.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 struct SharedEffects(VecDeque<(u64, Key)>);
 
 /// How many of them are remembered. A replica that comes to lead repeats only those that it did not know to be committed.
@@ -69,7 +69,7 @@ pub(super) enum Observation<'a, S: Service> {
 }
 
 /// What a report of an effect means, compared with earlier reports of the same server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Occurrence {
     /// The server reports it for the first time.
     New,

@@ -15,7 +15,7 @@ use crate::rpc::port::{Key, Rpc};
 use crate::rpc::service::{Service, Token};
 
 /// The checker.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct SingleWriter {
     observer: Observer,
     /// The latest lease under which an object on a server was written, and by which call, and when.

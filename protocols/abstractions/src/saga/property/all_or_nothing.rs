@@ -11,14 +11,14 @@ use crate::atomic_commit::Outcome;
 use crate::saga::port::{Progress, SagaId, Sagas};
 
 /// The checker. It remembers sagas that have not ended.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct AllOrNothing {
     failures: FailurePattern,
     open: BTreeMap<SagaId, Steps>,
     ended: u64,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 struct Steps {
     of: u32,
     /// Whose step is done and not compensated.

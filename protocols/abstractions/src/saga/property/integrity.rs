@@ -9,7 +9,7 @@ use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Pro
 use crate::saga::port::{Progress, SagaId, Sagas};
 
 /// The checker. It remembers every step.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct Integrity {
     failures: FailurePattern,
     /// Since when a step is done; or, if that is true, compensated.

@@ -11,7 +11,7 @@ use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Pro
 use crate::saga::port::{Progress, SagaId, Sagas};
 
 /// The checker. A service refuses a step if others take its room: it goes by all of these.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct Isolation {
     failures: FailurePattern,
     /// The steps that take room at each service, with the first saga that was refused because of them.

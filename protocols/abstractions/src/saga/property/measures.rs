@@ -12,7 +12,7 @@ use sim_core::kernel::time::SimTime;
 use crate::saga::port::{Progress, SagaId, Sagas};
 
 /// The observer.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct Measures {
     /// Sagas that have begun and not ended, and when the first step of each was done.
     open: BTreeMap<SagaId, Option<SimTime>>,

@@ -9,7 +9,7 @@ use sim_core::kernel::property::{
 use crate::saga::port::{Progress, SagaId, Sagas};
 
 /// The checker. A crash releases nobody: it is what this is about.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct Termination {
     failures: FailurePattern,
     open: Obligations<SagaId>,

@@ -36,7 +36,7 @@ impl<S: Service> Operation<S> {
 }
 
 /// Pending operations with the same request that began before the history. One is as good as another, so they are only counted.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct PendingCount<Q> {
     pub(super) request: Q,
     pub(super) count: u32,

@@ -23,7 +23,7 @@ const CUT_PER_CALL: u64 = 8;
 const POSSIBLE_MAX: usize = 64;
 
 /// Whether a history is linearizable.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Verdict<R> {
     /// An order of the calls explains all replies.
     Linearizable,
@@ -34,7 +34,7 @@ pub enum Verdict<R> {
 }
 
 /// A call whose reply no order explains, though some order explains all replies before.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Unexplained<R> {
     /// Its place in the history.
     pub place: usize,
@@ -65,7 +65,7 @@ pub fn judge_within<S: Service>(
 }
 
 /// How a history may begin.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Start<S: Service> {
     /// The states in which the object may be.
     pub(super) possible: Vec<PossibleState<S>>,

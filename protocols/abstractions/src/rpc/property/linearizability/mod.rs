@@ -42,7 +42,7 @@ const KEPT_MAX: usize = 1 << 18;
 const NAMED_MAX: usize = 4;
 
 /// The checker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Linearizability<S: Service> {
     observer: Observer,
     objects: BTreeMap<u64, Object<S>>,
@@ -58,7 +58,7 @@ pub struct Linearizability<S: Service> {
 }
 
 /// An object, and its history since the last time that its state was known.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Object<S: Service> {
     start: Start<S>,
     history: Vec<Operation<S>>,
@@ -69,7 +69,7 @@ struct Object<S: Service> {
     worth: usize,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 struct Call {
     key: Key,
     under_way: bool,

@@ -42,14 +42,14 @@ const REMEMBERED: usize = 16;
 const CONFIGURATION_BYTES: u64 = 384;
 
 /// A state that an object may be in, and how many pending operations of each group have led to it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct PossibleState<S: Service> {
     pub(super) state: S::State,
     pub(super) used: Vec<u32>,
 }
 
 /// How far the search is to go.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Goal {
     /// To the first linearization.
     One,
@@ -58,7 +58,7 @@ pub(super) enum Goal {
 }
 
 /// What the search has found.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) enum SearchResult<S: Service> {
     /// There are linearizations, which end in these states.
     Explained(Vec<PossibleState<S>>),
@@ -69,7 +69,7 @@ pub(super) enum SearchResult<S: Service> {
 }
 
 /// How many steps may be taken, and how many have been. A step is an operation that is tried in a configuration.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Steps {
     pub(super) left: u64,
     pub(super) taken: u64,
@@ -132,7 +132,7 @@ pub(super) struct Search<'a, S: Service> {
 }
 
 /// How far from the guesses the search looks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Reach {
     /// Between two returned operations, the order departs from the guesses for at most so many pending ones.
     Near(u32),
@@ -158,7 +158,7 @@ struct Level {
 }
 
 /// What an order of operations has led to.
-#[derive(Clone)]
+#[derive(Clone, Hash)]
 struct Configuration {
     state: u32,
     /// The pending operations in the order.
@@ -544,7 +544,7 @@ impl<S: Service> States<S> {
 }
 
 /// The returned operations in an order: so many words of 64 are full, and then a bit each.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Linearized {
     full: usize,
     words: Vec<u64>,
