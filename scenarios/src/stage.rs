@@ -46,6 +46,8 @@ pub struct Experiment {
     pub part: Option<Part>,
     /// Is shown all that properties are shown.
     pub witness: Option<Witnessed>,
+    /// Receives the end of the run, if there is a witness.
+    pub witnessed_end: Rc<RefCell<Option<End>>>,
 }
 
 /// A job of a workload.
@@ -181,6 +183,7 @@ fn start<'s, N: Node<Offers: Family>>(
         watched,
         part,
         witness,
+        witnessed_end,
         ..
     } = experiment;
     let mut sim = match part {
@@ -220,7 +223,7 @@ fn start<'s, N: Node<Offers: Family>>(
         sim.watch_memory();
     }
     if let Some(witness) = witness {
-        sim.watch(Box::new(Witness(witness)), Span::ZERO);
+        sim.watch(Box::new(Witness(witness, witnessed_end)), Span::ZERO);
     }
     sim.erased()
 }
@@ -308,7 +311,7 @@ impl Watched {
 
 /// A property that holds of everything, and remembers it.
 #[derive(Clone)]
-struct Witness(Witnessed);
+struct Witness(Witnessed, Rc<RefCell<Option<End>>>);
 
 /// The history belongs to the caller, so it does not count against the memory limit.
 impl Hash for Witness {
@@ -334,7 +337,8 @@ impl<P: Port> Property<P> for Witness {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
+    fn finish(&mut self, end: &End) -> Finding {
+        self.1.replace(Some(end.clone()));
         Finding::NotExercised
     }
 }

@@ -495,9 +495,9 @@ fn stubborn_delivery_wants_it_twice_and_to_the_end() {
     let mut harness = Harness::<Stubborn>::of("stubborn_delivery");
     assert_eq!(harness.send(1, 7).end(5, false), "pending");
     assert_eq!(harness.deliver(2, 7).end(12, false), "violated", "once");
-    assert_eq!(harness.deliver(5, 7).end(15, false), "held");
-    assert_eq!(harness.end(16, false), "violated", "silent for too long");
-    assert_eq!(harness.end(15, true), "violated", "silent for ever");
+    assert_eq!(harness.deliver(5, 7).end(14, false), "held");
+    assert_eq!(harness.end(15, false), "violated", "silent for too long");
+    assert_eq!(harness.end(14, true), "violated", "silent for ever");
 }
 
 #[test]

@@ -28,6 +28,7 @@ mod mutants;
 mod order;
 mod playback;
 mod published;
+mod reference;
 mod register;
 mod replications;
 mod rpc;

@@ -27,6 +27,25 @@ pub(crate) fn broken<P: Port>(
     names.filter(|name| is_broken(name)).collect()
 }
 
+/// Returns whether a property is violated by these facts, each with its time in milliseconds, in a run that ends at [`end`].
+pub(crate) fn is_violated<P: Port>(
+    checker: Option<Box<dyn Property<P>>>,
+    facts: &[(u64, Fact<'_, P>)],
+) -> bool {
+    let mut checker = checker.expect("the property exists");
+    let mut end = end();
+    for ((ms, fact), event) in facts.iter().zip(1..) {
+        let at = SimTime::ZERO.after(Span::from_millis(*ms));
+        if let Fact::Disrupted(until) = fact {
+            end.disruptions.add(at, *until);
+        }
+        if checker.see(Moment { at, event }, fact).is_err() {
+            return true;
+        }
+    }
+    matches!(checker.finish(&end), Finding::Violated(_))
+}
+
 /// The end of a run that was quiet, long after all deadlines.
 pub(crate) fn end() -> End {
     let at = SimTime::ZERO.after(Span::from_secs(1));

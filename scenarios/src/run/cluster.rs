@@ -56,6 +56,7 @@ pub(super) fn cluster(scenario: &Scenario, latency: Latency, keys: Keys) -> Expe
         watched: watched(scenario),
         part: None,
         witness: None,
+        witnessed_end: Rc::default(),
     }
 }
 

@@ -22,7 +22,7 @@ use std::collections::BTreeMap;
 use std::ops::DerefMut;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::Moment;
+use sim_core::kernel::property::{End, Moment};
 use sim_core::kernel::time::SimTime;
 use sim_core::sim::{AnyEngine, CurrentActivity, Ended, MarkCount, Outcome, Part};
 use sim_core::trace::{Record, Sink, Trace, text};
@@ -210,6 +210,22 @@ pub fn live(
     // All is recorded: a real run cannot be repeated to say why it failed.
     record(&mut engine, scenario, (EVERYTHING, None));
     engine
+}
+
+/// Simulates a scenario and returns everything that properties observe: the history and the end of the run.
+///
+/// # Panics
+/// If the protocol panics.
+#[must_use]
+pub fn record_history(scenario: &Scenario) -> (Vec<Seen>, End) {
+    let history = Witnessed::default();
+    let experiment = Experiment {
+        witness: Some(history.clone()),
+        ..cluster(scenario, Latency::AsWritten, keys_of_seed(scenario.seed))
+    };
+    let end = experiment.witnessed_end.clone();
+    scenario.protocol.stage(experiment).run();
+    (history.take(), end.take().expect("the run has ended"))
 }
 
 fn run_with(scenario: &Scenario, options: Options, sink: Option<&mut dyn Sink>) -> Run {

@@ -2,6 +2,8 @@
 //!
 //! The truth is happens-before among the events that bear stamps, taken from the edges of the port alone: what a process
 //! says comes after what it said before, and a delivery comes after its cast. A process has one history, over all its lives.
+//!
+//! The stamps of a Byzantine process are not checked, but causality still passes through its events.
 
 mod causality;
 mod clock_condition;

@@ -1,6 +1,8 @@
 //! Agreement (C4) and uniform agreement (UC4, NBAC5): nobody decides differently.
 //!
 //! Until it crashes, a process counts as correct: without the crash the same run could have gone on.
+//!
+//! The property is checked on every prefix of the run: two processes must not both be correct after deciding differently.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -18,8 +20,8 @@ pub struct Agreement<V> {
     /// What a process decided counts after its crash, too.
     uniform: bool,
     failures: FailurePattern,
-    /// The last decision of each process.
-    decided: BTreeMap<NodeId, (V, Moment)>,
+    /// The values that each process has decided, and when it last did. A second value also violates integrity.
+    decided: BTreeMap<NodeId, BTreeMap<V, Moment>>,
 }
 
 impl<V> Agreement<V> {
@@ -47,17 +49,21 @@ impl<V> Agreement<V> {
 impl<V: Payload> Agreement<V> {
     /// Does another one that counts contradict what this process has decided?
     fn judge(&self, node: NodeId) -> Result<(), Violation> {
-        let Some((value, at)) = self.decided.get(&node) else {
+        let counts = |node: NodeId| match self.uniform {
+            true => !self.failures.has_failed(node),
+            false => self.failures.is_correct(node),
+        };
+        let Some(own) = self.decided.get(&node).filter(|_| counts(node)) else {
             return Ok(());
         };
-        let counts = |other: NodeId| match self.uniform {
-            true => !self.failures.has_failed(other),
-            false => self.failures.is_correct(other),
-        };
-        let mut others = self.decided.iter();
-        let differs =
-            |(other, (theirs, _)): &(&NodeId, &(V, Moment))| theirs != value && counts(**other);
-        let Some((other, (theirs, before))) = others.find(differs) else {
+        let conflict = own.iter().find_map(|(value, at)| {
+            let mut others = self.decided.iter();
+            others.find_map(|(other, values)| {
+                let theirs = values.iter().find(|(theirs, _)| *theirs != value)?;
+                (*other != node && counts(*other)).then_some((value, at, other, theirs))
+            })
+        });
+        let Some((value, at, other, (theirs, before))) = conflict else {
             return Ok(());
         };
         let (value, theirs) = (summary(value), summary(theirs));
@@ -77,7 +83,8 @@ impl<V: Payload, P: Port<Indication = Decide<V>>> Property<P> for Agreement<V> {
         self.failures.see(moment, fact);
         match fact {
             Fact::Indicated(node, Decide(value)) if !self.failures.has_failed(*node) => {
-                self.decided.insert(*node, (value.clone(), moment));
+                let values = self.decided.entry(*node).or_default();
+                values.insert(value.clone(), moment);
                 self.judge(*node)
             }
             // It is correct again, and so is what it decided before.
@@ -88,5 +95,40 @@ impl<V: Payload, P: Port<Indication = Decide<V>>> Property<P> for Agreement<V> {
 
     fn finish(&mut self, _: &End) -> Finding {
         Finding::held(self.decided.len() as u64, "decision")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::broken::is_violated;
+    use crate::consensus::property::checker;
+    use crate::consensus::{Consensus, Uniform};
+
+    type Port = Consensus<u8, Uniform>;
+
+    const fn decide(node: u32, value: &'static Decide<u8>) -> (u64, Fact<'static, Port>) {
+        (0, Fact::Indicated(NodeId(node), value))
+    }
+
+    #[test]
+    fn a_second_decision_does_not_hide_the_first() {
+        let facts = [
+            decide(0, &Decide(1)),
+            decide(0, &Decide(2)),
+            decide(1, &Decide(2)),
+        ];
+        assert!(is_violated(checker("agreement", 2), &facts));
+    }
+
+    #[test]
+    fn only_uniform_agreement_applies_to_a_process_that_omits_messages() {
+        let facts = [
+            decide(0, &Decide(1)),
+            (0, Fact::Omitted(NodeId(1))),
+            decide(1, &Decide(2)),
+        ];
+        assert!(!is_violated(checker("agreement", 2), &facts));
+        assert!(is_violated(checker("uniform_agreement", 2), &facts));
     }
 }

@@ -1,4 +1,6 @@
 //! Integrity (C3, NBAC4): nobody decides twice.
+//!
+//! In the instant of its recovery, a process may repeat its decision once.
 
 use alloc::collections::BTreeMap;
 use alloc::format;

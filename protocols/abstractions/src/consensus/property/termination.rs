@@ -1,4 +1,7 @@
 //! Termination (C1, NBAC1): everybody decides in the end.
+//!
+//! In consensus, a crash erases the proposal of a process; in atomic commit it does not. A process that joins later has to decide only if
+//! it proposes.
 
 use alloc::collections::BTreeMap;
 use alloc::format;

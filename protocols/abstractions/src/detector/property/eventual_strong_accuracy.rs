@@ -108,14 +108,10 @@ impl<G: Guarantee> Property<Detector<G>> for EventualStrongAccuracy {
             let may_still_be_taken_back = !self.is_over(end, *suspect, *since);
             (may_still_be_taken_back, *since)
         });
-        if let Some((suspect, observer, since)) = first {
-            return match self.is_over(end, suspect, since) {
-                true => Self::violation(since, observer, suspect, "suspects"),
-                false => Finding::Pending(format!(
-                    "node {} suspected node {} when the run ended",
-                    observer.0, suspect.0
-                )),
-            };
+        if let Some((suspect, observer, since)) = first
+            && self.is_over(end, suspect, since)
+        {
+            return Self::violation(since, observer, suspect, "suspects");
         }
         let is_correct = |node| self.suspicions.failures.is_correct(node);
         let late = self.worst.values().filter(|lifted| {
@@ -127,10 +123,55 @@ impl<G: Guarantee> Property<Detector<G>> for EventualStrongAccuracy {
             let how = format!("until {}ms suspected", last.until);
             return Self::violation(last.since, last.observer, last.suspect, &how);
         }
+        if let Some((suspect, observer, _)) = first {
+            let (observer, suspect) = (observer.0, suspect.0);
+            return Finding::Pending(format!(
+                "node {observer} suspected node {suspect} when the run ended"
+            ));
+        }
         Finding::Held(match self.lifted {
             0 => "nobody correct was suspected".into(),
             1 => "1 suspicion was taken back".into(),
             lifted => format!("{lifted} suspicions were taken back"),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::broken::end;
+    use crate::detector::Accurate;
+
+    #[test]
+    fn a_pending_suspicion_does_not_hide_a_late_one() {
+        let ms = |ms| SimTime::ZERO.after(Span::from_millis(ms));
+        let (suspect, restore) = (Opinion::Suspect(NodeId(1)), Opinion::Restore(NodeId(1)));
+        let facts: [(_, Fact<'_, Detector<Accurate>>); 4] = [
+            (0, Fact::Indicated(NodeId(0), &suspect)),
+            (500, Fact::Indicated(NodeId(0), &restore)),
+            (600, Fact::Disrupted(ms(2_000))),
+            (700, Fact::Indicated(NodeId(0), &suspect)),
+        ];
+        let mut checker = EventualStrongAccuracy::new(2);
+        for (event, fact) in &facts {
+            assert_eq!(
+                checker.see(
+                    Moment {
+                        at: ms(*event),
+                        event: *event
+                    },
+                    fact
+                ),
+                Ok(())
+            );
+        }
+        let mut end = End {
+            quiet_since: None,
+            ..end()
+        };
+        end.disruptions.add(ms(600), ms(2_000));
+        let finding = Property::<Detector<Accurate>>::finish(&mut checker, &end);
+        assert!(matches!(finding, Finding::Violated(_)));
     }
 }

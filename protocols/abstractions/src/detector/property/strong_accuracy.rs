@@ -1,4 +1,6 @@
 //! Strong accuracy: nobody is suspected before it has crashed (PFD2). Who suspects somebody that is no member is not wrong.
+//!
+//! A process that has recovered *has* crashed, so suspecting it is no violation.
 
 use alloc::format;
 

@@ -2,6 +2,8 @@
 //!
 //! Each crash obliges every correct process. What counts is the suspicion that is in force when the run ends, and that
 //! it began in time; one from before the crash counts as well. Who leaves has not crashed, and who joins afterwards owes nothing.
+//!
+//! A restart erases the suspicions of a process, so its deadline restarts when it recovers.
 
 use alloc::format;
 use alloc::vec::Vec;

@@ -4,7 +4,7 @@
 //! shows what a process has heard of, so this checker goes by time. An algorithm that keeps ME3 keeps this too if requests are
 //! further apart than a message takes; of closer ones either may be the first.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
@@ -18,7 +18,7 @@ use crate::exclusion::port::{Demand, Exclusion, Notice};
 pub struct RequestOrder {
     /// Who waits, since when.
     waiting: BTreeMap<NodeId, SimTime>,
-    inside: Option<NodeId>,
+    inside: BTreeSet<NodeId>,
     failures: FailurePattern,
     entries: u64,
 }
@@ -29,12 +29,12 @@ impl Property<Exclusion> for RequestOrder {
         match *fact {
             Fact::Requested(node, _) | Fact::Indicated(node, _)
                 if self.failures.has_failed(node) => {}
-            Fact::Requested(node, Demand::Enter) if self.inside != Some(node) => {
+            Fact::Requested(node, Demand::Enter) if !self.inside.contains(&node) => {
                 self.waiting.entry(node).or_insert(moment.at);
             }
             Fact::Indicated(node, Notice::Entered) => {
                 self.entries += 1;
-                self.inside = Some(node);
+                self.inside.insert(node);
                 let asked = self.waiting.remove(&node);
                 let first = self.waiting.iter().min_by_key(|(_, since)| **since);
                 if let (Some(asked), Some((first, since))) = (asked, first)
@@ -47,12 +47,12 @@ impl Property<Exclusion> for RequestOrder {
                     return Err(Violation::new(moment, &[*first, NodeId(node)], what));
                 }
             }
-            Fact::Indicated(node, Notice::Exited) if self.inside == Some(node) => {
-                self.inside = None;
+            Fact::Indicated(node, Notice::Exited) => {
+                self.inside.remove(&node);
             }
             Fact::Crashed(node) | Fact::Failed(node) | Fact::Excused(node) => {
                 self.waiting.remove(&node);
-                self.inside.take_if(|inside| *inside == node);
+                self.inside.remove(&node);
             }
             _ => (),
         }
@@ -61,5 +61,26 @@ impl Property<Exclusion> for RequestOrder {
 
     fn finish(&mut self, _: &End) -> Finding {
         Finding::held(self.entries, "entry")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::broken::is_violated;
+    use crate::exclusion::property::checker;
+
+    #[test]
+    fn a_request_from_inside_is_ignored_even_if_two_processes_are_inside() {
+        let ask = |node| Fact::Requested(NodeId(node), &Demand::Enter);
+        let enter = |node| Fact::Indicated(NodeId(node), &Notice::Entered);
+        let facts = [
+            (0, enter(0)),
+            (1, enter(1)),
+            (2, ask(0)),
+            (3, ask(2)),
+            (4, enter(2)),
+        ];
+        assert!(!is_violated(checker("request_order"), &facts));
     }
 }

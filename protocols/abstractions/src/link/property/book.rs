@@ -10,8 +10,11 @@ use core::fmt;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::{Fact, FailurePattern, Fate, Finding, Moment, Settlement};
+use sim_core::kernel::property::{
+    Disruptions, End, Fact, FailurePattern, Fate, Finding, Moment, Settlement,
+};
 use sim_core::kernel::summary::{counted, summary};
+use sim_core::kernel::time::SimTime;
 
 use super::Port;
 
@@ -49,29 +52,62 @@ pub(super) struct Page {
     pub(super) repairs: u32,
 }
 
+/// The wait for a delivery that took the longest undisrupted time. If it met its deadline, all others did.
+#[derive(Clone, Copy, Debug, Default, Hash)]
+pub(super) struct LongestWait(pub(super) Option<(Moment, SimTime)>);
+
+impl LongestWait {
+    /// Records a wait from `since` to `until`.
+    pub(super) fn add(&mut self, since: Moment, until: SimTime, disruptions: &Disruptions) {
+        let length = |(since, until): (Moment, SimTime)| disruptions.longest_wait(since.at, until);
+        if self
+            .0
+            .is_none_or(|known| length(known) < length((since, until)))
+        {
+            self.0 = Some((since, until));
+        }
+    }
+
+    /// Returns the start of the wait and its fate, if it missed its deadline.
+    pub(super) fn late(&self, end: &End) -> Option<(Moment, Fate)> {
+        let (since, until) = self.0?;
+        let fate = end.fate(since.at, Some(until));
+        (fate != Fate::Discharged).then_some((since, fate))
+    }
+}
+
+impl<M> Trip<M> {
+    /// Returns whether the sender and the receiver have both been members since `moment`.
+    pub(super) fn has_members_since(&self, failures: &FailurePattern, moment: Moment) -> bool {
+        failures.is_member_since(self.from, moment) && failures.is_member_since(self.to, moment)
+    }
+}
+
 /// All pages, and who is correct.
 #[derive(Clone, Debug)]
-pub(super) struct Book<M> {
+pub(super) struct Book<M, T = Page> {
     overlay: Overlay,
     pub(super) failures: FailurePattern,
     /// How often a partition has healed or a process gone on.
     pub(super) repairs: u32,
-    pub(super) pages: BTreeMap<Trip<M>, Page>,
+    pub(super) disruptions: Disruptions,
+    pub(super) pages: BTreeMap<Trip<M>, T>,
 }
 
 /// Skips the overlay, which is constant and shared with the engine.
-impl<M: core::hash::Hash> core::hash::Hash for Book<M> {
+impl<M: core::hash::Hash, T: core::hash::Hash> core::hash::Hash for Book<M, T> {
     fn hash<H: core::hash::Hasher>(&self, hasher: &mut H) {
-        (&self.failures, self.repairs, &self.pages).hash(hasher);
+        (&self.failures, &self.pages).hash(hasher);
     }
 }
 
-impl<M: Payload> Book<M> {
+impl<M: Payload, T> Book<M, T> {
     pub(super) fn new(overlay: &Overlay) -> Self {
         Book {
             overlay: overlay.clone(),
             failures: FailurePattern::new(),
             repairs: 0,
+            disruptions: Disruptions::new(),
             pages: BTreeMap::new(),
         }
     }
@@ -100,6 +136,10 @@ impl<M: Payload> Book<M> {
                 self.repairs += 1;
                 Vec::new()
             }
+            Fact::Disrupted(until) => {
+                self.disruptions.add(moment.at, until);
+                Vec::new()
+            }
             _ => Vec::new(),
         }
     }
@@ -109,8 +149,8 @@ impl<M: Payload> Book<M> {
     pub(super) fn settle(
         &self,
         [discharged, pending]: [&str; 2],
-        fate: impl Fn(&Trip<M>, &Page) -> Option<(Moment, Fate)>,
-        told: impl Fn(&Page, Fate) -> String,
+        fate: impl Fn(&Trip<M>, &T) -> Option<(Moment, Fate)>,
+        told: impl Fn(&T, Fate) -> String,
     ) -> Finding {
         let mut settlement = Settlement::default();
         for (trip, page) in &self.pages {

@@ -3,6 +3,8 @@
 //! Of messages that look alike the oldest that is missing is taken to be the one that is delivered.
 //! Once one of two processes has crashed, what was under way between them may be lost: that is the business of reliable
 //! delivery. From then on only a message that comes after a later one breaks the order.
+//!
+//! Messages from a Byzantine sender are not checked, nor are the deliveries that a process reports in the instant of its recovery.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::format;

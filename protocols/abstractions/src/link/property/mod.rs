@@ -13,6 +13,8 @@ mod no_creation;
 mod no_duplication;
 mod reliable_delivery;
 mod stubborn_delivery;
+#[cfg(test)]
+mod tests;
 
 use alloc::boxed::Box;
 
@@ -181,10 +183,10 @@ pub fn checker<M: Payload, Q: Promises>(
     let property: Box<dyn Property<Port<M>>> = match name {
         "fair_loss" => Box::new(FairDelivery(book)),
         "finite_duplication" => Box::new(FiniteDuplication(book)),
-        "stubborn_delivery" => Box::new(StubbornDelivery(book)),
+        "stubborn_delivery" => Box::new(StubbornDelivery(Book::new(overlay))),
         "reliable_delivery" => Box::new(ReliableDelivery {
             senders: Q::SENDERS,
-            book,
+            book: Book::new(overlay),
         }),
         "no_duplication" => Box::new(NoDuplication { book, deliveries }),
         "no_creation" | "authenticity" => Box::new(NoCreation {

@@ -2,6 +2,8 @@
 //!
 //! Of messages that look alike no more may be delivered than were sent; what was never sent, one may be wrong about once.
 //! What a process says in the instant in which it recovers is read from its log, and no second delivery.
+//!
+//! Messages from a Byzantine sender are not checked, because it may send a message any number of times.
 
 use alloc::format;
 

@@ -1,37 +1,72 @@
 //! Reliable delivery: what a correct process sends to a correct process arrives (PL1, LPL1, FPL1, AL1).
 //!
-//! Of messages that look alike as many have to arrive as were sent.
+//! Identical messages are separate obligations, each with its own deadline. A delivery discharges the oldest pending one. Deliveries
+//! that a recovering process replays from its log discharge nothing.
 
+use alloc::collections::VecDeque;
 use alloc::format;
 
 use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::{End, Fact, Fate, Finding, Moment, Property, Violation};
 
-use super::book::{Book, Step};
+use super::book::{Book, LongestWait, Step};
 use super::{Port, Senders};
 
-/// The checker. It notes how often a message was sent and how many of these have arrived, and when the last did.
+/// The checker.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct ReliableDelivery<M> {
     pub(super) senders: Senders,
-    pub(super) book: Book<M>,
+    pub(super) book: Book<M, Copies>,
+}
+
+/// The sends and deliveries of identical messages.
+#[derive(Clone, Debug, Default, Hash)]
+pub(super) struct Copies {
+    /// The sends that have not been delivered, oldest first.
+    pending: VecDeque<Moment>,
+    /// The number of sends that have been delivered.
+    discharged: usize,
+    slowest: LongestWait,
+    /// The number of deliveries, including duplicates.
+    deliveries: u32,
+    /// The receiver's last recovery in which it reported the message, and how often it did.
+    replayed: Option<(Moment, u32)>,
+}
+
+impl Copies {
+    /// Counts a report in the instant of a recovery, and returns whether it repeats an earlier delivery.
+    fn is_replay(&mut self, recovery: Moment) -> bool {
+        let earlier = self.replayed.filter(|(last, _)| *last == recovery);
+        let reports = earlier.map_or(1, |(_, reports)| reports + 1);
+        self.replayed = Some((recovery, reports));
+        reports <= self.deliveries
+    }
 }
 
 impl<M: Payload> Property<Port<M>> for ReliableDelivery<M> {
     fn see(&mut self, moment: Moment, fact: &Fact<'_, Port<M>>) -> Result<(), Violation> {
         for (trip, step) in self.book.steps(moment, fact) {
-            let page = self.book.pages.entry(trip).or_default();
-            match step {
-                Step::Sent => {
-                    page.sent += 1;
-                    page.sent_at = Some(moment);
+            let recovery = self.book.failures.recovery(trip.to, moment);
+            let copies = self.book.pages.entry(trip).or_default();
+            if step == Step::Sent {
+                copies.pending.push_back(moment);
+            } else if !recovery.is_some_and(|recovery| copies.is_replay(recovery)) {
+                copies.deliveries = copies.deliveries.saturating_add(1);
+                if let Some(sent) = copies.pending.pop_front() {
+                    copies.discharged += 1;
+                    copies.slowest.add(sent, moment.at, &self.book.disruptions);
                 }
-                Step::Delivered if page.arrived < page.sent => {
-                    page.arrived += 1;
-                    page.arrived_at = Some(moment);
+                if copies.pending.is_empty() {
+                    copies.pending.shrink_to_fit();
                 }
-                Step::Delivered => (),
             }
+        }
+        // A process that joins neither owes nor is owed the messages from before.
+        if let Fact::Recovered(node) = *fact
+            && self.book.failures.joined(node) == Some(moment)
+        {
+            let pages = &mut self.book.pages;
+            pages.retain(|trip, _| trip.from != node && trip.to != node);
         }
         Ok(())
     }
@@ -40,17 +75,27 @@ impl<M: Payload> Property<Port<M>> for ReliableDelivery<M> {
         let (book, senders) = (&self.book, self.senders);
         book.settle(
             ["arrived", "had not arrived when the run ended"],
-            |trip, page| {
+            |trip, copies| {
+                let pending = copies
+                    .pending
+                    .front()
+                    .map(|sent| (*sent, end.fate(sent.at, None)));
+                let broken = pending.filter(|(_, fate)| *fate == Fate::Broken);
+                let discharged = copies.slowest.0.map(|(sent, _)| (sent, Fate::Discharged));
+                let worst = broken
+                    .or(copies.slowest.late(end))
+                    .or(pending)
+                    .or(discharged);
                 let may_send = senders == Senders::Correct || !book.failures.has_crashed(trip.from);
-                let is_owed = |sent: &_| may_send && book.is_bound_since(trip, *sent);
-                let since = page.sent_at.filter(is_owed)?;
-                let all = page.arrived_at.filter(|_| page.arrived == page.sent);
-                Some((since, end.fate(since.at, all.map(|last| last.at))))
+                worst.filter(|(sent, _)| may_send && book.is_bound_since(trip, *sent))
             },
-            |page, fate| match (fate, page.sent) {
+            |copies, fate| match (fate, copies.discharged + copies.pending.len()) {
                 (Fate::Late(at), _) => format!(", which delivered it only at {at}ms"),
                 (_, 1) => ", which never delivered it".into(),
-                (_, sent) => format!(" {sent} times, which delivered it only {}", page.arrived),
+                (_, sent) => format!(
+                    " {sent} times, which delivered it only {}",
+                    copies.discharged
+                ),
             },
         )
     }

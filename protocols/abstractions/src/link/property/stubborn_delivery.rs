@@ -1,8 +1,8 @@
 //! Stubborn delivery: what is sent once is delivered again and again (SL1).
 //!
-//! The book says *infinitely often*. A finite run shows this much: what a correct process has sent to a correct process is
-//! delivered at least twice afterwards, and to the end of the run never goes undelivered for longer than the time that was
-//! granted. A run that has fallen silent breaks it.
+//! No finite run shows *infinitely often*, so the checker requires this of a message between correct processes: the first send and
+//! every delivery are followed by another delivery within the time limit. A run that goes idle violates the property. The result is
+//! pending until the message has been delivered twice and the deadline of the first send has passed.
 
 use alloc::format;
 
@@ -10,27 +10,47 @@ use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::{End, Fact, Fate, Finding, Moment, Property, Violation};
 
 use super::Port;
-use super::book::{Book, Page, Step};
+use super::book::{Book, LongestWait, Step};
 
-/// The checker. It notes how often a message has been delivered since it was sent last, and when the last time was.
+/// The checker.
 #[derive(Clone, Debug, Hash)]
-pub(super) struct StubbornDelivery<M>(pub(super) Book<M>);
+pub(super) struct StubbornDelivery<M>(pub(super) Book<M, Deliveries>);
+
+/// The deliveries of a message since its first send.
+#[derive(Clone, Debug, Hash)]
+pub(super) struct Deliveries {
+    sent: Moment,
+    count: u32,
+    /// The last delivery, or the send if there was none.
+    last: Moment,
+    longest_gap: LongestWait,
+}
 
 impl<M: Payload> Property<Port<M>> for StubbornDelivery<M> {
     fn see(&mut self, moment: Moment, fact: &Fact<'_, Port<M>>) -> Result<(), Violation> {
         for (trip, step) in self.0.steps(moment, fact) {
-            let page = self.0.pages.entry(trip).or_default();
-            match step {
-                Step::Sent => {
-                    *page = Page {
-                        sent_at: Some(moment),
-                        ..Page::default()
-                    }
+            let Book {
+                pages,
+                failures,
+                disruptions,
+                ..
+            } = &mut self.0;
+            match (step, pages.get_mut(&trip)) {
+                (Step::Sent, Some(known)) if trip.has_members_since(failures, known.sent) => (),
+                (Step::Sent, _) => {
+                    let deliveries = Deliveries {
+                        sent: moment,
+                        count: 0,
+                        last: moment,
+                        longest_gap: LongestWait::default(),
+                    };
+                    pages.insert(trip, deliveries);
                 }
-                Step::Delivered => {
-                    page.arrived = page.arrived.saturating_add(1);
-                    page.arrived_at = Some(moment);
+                (Step::Delivered, Some(known)) => {
+                    known.longest_gap.add(known.last, moment.at, disruptions);
+                    (known.count, known.last) = (known.count.saturating_add(1), moment);
                 }
+                (Step::Delivered, None) => (),
             }
         }
         Ok(())
@@ -38,30 +58,31 @@ impl<M: Payload> Property<Port<M>> for StubbornDelivery<M> {
 
     fn finish(&mut self, end: &End) -> Finding {
         let book = &self.0;
-        let has_stopped =
-            |last: Moment| end.quiet_since.is_some() || end.at > end.deadline(last.at);
         book.settle(
             [
                 "came again and again",
                 "had not come often enough when the run ended",
             ],
-            |trip, page| {
-                let since = page
-                    .sent_at
-                    .filter(|sent| book.is_bound_since(trip, *sent))?;
-                let fate = match page.arrived_at {
-                    _ if !end.is_final(since.at) => Fate::Pending,
-                    Some(last) if page.arrived > 1 && !has_stopped(last) => Fate::Discharged,
-                    _ => Fate::Broken,
+            |trip, known| {
+                let fate = match known.longest_gap.late(end) {
+                    _ if end.is_final(known.last.at) => Fate::Broken,
+                    Some((_, late)) => late,
+                    None if known.count > 1 && end.is_final(known.sent.at) => Fate::Discharged,
+                    None => Fate::Pending,
                 };
-                Some((since, fate))
+                book.is_bound_since(trip, known.sent)
+                    .then_some((known.sent, fate))
             },
-            |page, _| match (page.arrived, page.arrived_at) {
-                (0, _) | (_, None) => ", which delivered it never".into(),
-                (1, _) => ", which delivered it only once".into(),
-                (_, Some(last)) => {
-                    format!(", which delivered it for the last time at {}ms", last.at)
+            |known, fate| match (fate, known.count) {
+                (Fate::Late(at), _) => {
+                    format!(", which went too long without a copy before {at}ms")
                 }
+                (_, 0) => ", which delivered it never".into(),
+                (_, 1) => ", which delivered it only once".into(),
+                _ => format!(
+                    ", which delivered it for the last time at {}ms",
+                    known.last.at
+                ),
             },
         )
     }

@@ -61,7 +61,7 @@ impl ChangeAndEvent {
         if other.contains_from(producer, number) {
             self.pairs += 1;
             self.owed.discharge(&id, moment);
-        } else if half != self.missing {
+        } else if half != self.missing && !self.failures.has_failed(producer.node) {
             self.owed.owe(id, moment, producer.node, ());
         }
     }

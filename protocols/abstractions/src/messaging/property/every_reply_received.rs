@@ -1,4 +1,6 @@
 //! Every reply is received: whoever makes a request knows the reply when it comes.
+//!
+//! A request that the broker rejects needs no reply.
 
 use alloc::format;
 

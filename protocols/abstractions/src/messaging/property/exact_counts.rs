@@ -1,4 +1,8 @@
 //! Exact counts: who groups a stream by key and counts has counted each record once.
+//!
+//! The count of a key is exact if it is at least the number of accepted records and at most the number of published ones. Whenever it is
+//! not exact, it must become so within the time limit, which restarts with each accepted record of that key. A takeover discards all
+//! earlier counts.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -88,6 +92,7 @@ impl Property<Messaging> for ExactCounts {
                 Progress::Published(id) => {
                     if let Some(key) = self.asked.remove(&node) {
                         self.keys.entry(key.clone()).or_default().open += 1;
+                        self.compare(&key, node, moment);
                         self.published.insert(*id, key);
                     }
                 }
@@ -106,6 +111,9 @@ impl Property<Messaging> for ExactCounts {
                 Progress::TookOver(_) if !self.repeats.is_replaced(node) => {
                     for counts in self.keys.values_mut() {
                         counts.counted.clear();
+                    }
+                    for key in self.keys.keys().cloned().collect::<alloc::vec::Vec<_>>() {
+                        self.compare(&key, node, moment);
                     }
                 }
                 _ => (),

@@ -1,4 +1,6 @@
 //! Order by key: what is said of one thing is processed in the order in which it was said.
+//!
+//! The order spans all incarnations of a producer, and applies to each queue or consumer group separately.
 
 use alloc::collections::BTreeMap;
 use alloc::format;

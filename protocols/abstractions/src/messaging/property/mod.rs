@@ -1,6 +1,11 @@
 //! What messaging promises, and who checks it.
 //!
 //! Checkers tell messages apart by their names. They ignore what failed processes say.
+//!
+//! The checkers assume a well-formed history: a producer reports `Published` once, before any other event of that message, and `Announced`
+//! before the change is committed or its event is processed. A rejected message is not accepted later.
+//!
+//! An obligation lapses when the producer of its message, or the broker that started its replay, becomes Byzantine.
 
 mod acceptance;
 mod change_and_event;

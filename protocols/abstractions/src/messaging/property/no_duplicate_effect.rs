@@ -1,4 +1,7 @@
 //! No duplicate effect: nothing is processed twice.
+//!
+//! Each replay allows one more effect of the messages published before it. A broker that takes over, or that has been replaced, may
+//! repeat results.
 
 use alloc::collections::BTreeMap;
 use alloc::format;

@@ -37,7 +37,8 @@ impl Property<Messaging> for NoEarlyEvent {
                 self.committed.insert_from(producer, number);
             }
             Progress::Processed { id, .. } | Progress::Read { id, .. }
-                if self.telling.contains_from(name(id).0, id.number) =>
+                if self.telling.contains_from(name(id).0, id.number)
+                    && !self.failures.has_failed(id.producer.node) =>
             {
                 self.heard += 1;
                 if !self.committed.contains_from(name(id).0, id.number) {

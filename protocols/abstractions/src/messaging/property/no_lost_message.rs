@@ -1,6 +1,6 @@
-//! No lost message: whoever accepts a message answers for it.
+//! No lost message: every message that a producer reports as accepted is eventually processed, expired, dropped or dead-lettered.
 //!
-//! Owed is what a producer has heard to be accepted, whatever becomes of that producer.
+//! The obligation outlasts a crash of the producer. Deleting or compacting a record of a log does not discharge it.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;

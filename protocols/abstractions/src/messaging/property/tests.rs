@@ -253,3 +253,32 @@ fn a_refused_message_has_no_latency() {
     };
     assert_eq!(latency.count(), 0);
 }
+
+#[test]
+fn a_byzantine_producer_need_not_commit_its_change() {
+    let history = [(PRODUCER, Progress::Announced(id(0))), processed(1, 0)];
+    let mut facts = facts(&history);
+    assert_eq!(
+        broken(ASKABLE, checker, &facts),
+        ["no_ghost_event", "no_early_event"]
+    );
+    facts.insert(1, Fact::Failed(PRODUCER));
+    assert_eq!(broken(ASKABLE, checker, &facts), [""; 0]);
+}
+
+#[test]
+fn counts_that_a_takeover_loses_are_not_exact() {
+    let request = Demand::Publish(Publish::about("ann"));
+    let (key, count, group) = (Text::from("ann"), 1, 0);
+    let counted = (NodeId(0), Progress::Counted { key, count, group });
+    let history = [
+        published(0),
+        accepted(0),
+        counted,
+        (NodeId(1), Progress::TookOver(1)),
+    ];
+    let mut facts = facts(&history);
+    facts.insert(0, Fact::Requested(PRODUCER, &request));
+    assert!(!broken(ASKABLE, checker, &facts[..4]).contains(&"exact_counts"));
+    assert!(broken(ASKABLE, checker, &facts).contains(&"exact_counts"));
+}

@@ -9,6 +9,8 @@
 //!
 //! Who crashes later is correct until then: without the crash the same run could have gone on, and would have been just
 //! as inconsistent. Who fails, fails from the beginning: what it delivered before it failed counts for nothing either.
+//!
+//! The property is checked on every prefix of the run, so a later fault does not undo a violation.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -74,7 +76,7 @@ impl<P: Payload> Property<Port<P>> for Consistency<P> {
                 }
             }
             Fact::Indicated(node, Deliver { origin, payload })
-                if !self.failures.has_failed(node) =>
+                if self.failures.is_correct(node) =>
             {
                 self.deliveries += 1;
                 let record = self.origins.entry(*origin).or_default();

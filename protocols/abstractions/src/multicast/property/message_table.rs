@@ -1,6 +1,6 @@
 //! The table that checkers of a multicast keep: for each message, which processes have delivered it.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec;
@@ -13,8 +13,9 @@ use sim_core::kernel::summary::{nodes, summary};
 
 use crate::multicast::port::{Cast, Deliver, Multicast};
 
-/// How many of the first deliverers of a message are remembered.
-const LEADS_MAX: usize = 8;
+/// How many of the first and of the last deliverers of a message are remembered. The latency of the others matters only if all of
+/// those become faulty.
+pub(super) const LEADS_MAX: usize = 8;
 
 /// A record for each message that was cast or delivered in a group.
 #[derive(Clone, Debug, Hash)]
@@ -23,6 +24,8 @@ pub(super) struct MessageTable<P> {
     pub(super) failures: FailurePattern,
     /// By origin and payload.
     pub(super) records: BTreeMap<(NodeId, P), MessageRecord>,
+    /// Whether records keep a [`Timing`] for each cast.
+    is_timed: bool,
 }
 
 /// What has happened to one message, or to several that look alike.
@@ -31,17 +34,42 @@ pub(super) struct MessageRecord {
     /// How often it was cast, and the last time.
     pub(super) casts: u32,
     pub(super) cast: Option<Moment>,
-    /// The first few processes that delivered it as often as any process has: if the first of them crashes, the next counts.
-    pub(super) leads: Vec<(Moment, NodeId)>,
-    /// The last delivery that was due, duplicates and those by newcomers aside; and the last one by the caster itself.
-    pub(super) last: Option<(Moment, NodeId)>,
-    pub(super) last_own: Option<(Moment, NodeId)>,
+    /// One entry for each cast, if the table is timed. The k-th delivery at a process belongs to the k-th cast.
+    timings: Vec<Timing>,
     /// How many of the deliveries that were due took place.
     pub(super) delivered: u64,
-    most: u32,
     counts: DeliveryCounts,
     /// The last recovery of a process that has repeated it from its log, and how often it has.
     repeated: BTreeMap<NodeId, (Moment, u32)>,
+}
+
+/// When one of several identical messages was cast and delivered.
+#[derive(Clone, Debug, Default, Hash)]
+pub(super) struct Timing {
+    pub(super) cast: Option<Moment>,
+    /// The first deliveries.
+    pub(super) first: Vec<(Moment, NodeId)>,
+    /// The last deliveries, except those by processes that joined after the cast.
+    pub(super) last: VecDeque<(Moment, NodeId)>,
+    /// The delivery by the sender.
+    pub(super) own: Option<(Moment, NodeId)>,
+}
+
+impl Timing {
+    fn add(&mut self, moment: Moment, node: NodeId, origin: NodeId, failures: &FailurePattern) {
+        if self.first.len() < LEADS_MAX {
+            self.first.push((moment, node));
+        }
+        if failures.is_member_since(node, self.cast.unwrap_or(moment)) {
+            if self.last.len() == LEADS_MAX {
+                self.last.pop_front();
+            }
+            self.last.push_back((moment, node));
+        }
+        if node == origin {
+            self.own = Some((moment, node));
+        }
+    }
 }
 
 /// How often each process has delivered a message: a bit for the first time, a number only for more.
@@ -57,6 +85,15 @@ impl<P: Payload> MessageTable<P> {
             nodes,
             failures: FailurePattern::new(),
             records: BTreeMap::new(),
+            is_timed: false,
+        }
+    }
+
+    /// Returns a table that also records what [`settle`](Self::settle) needs to check deadlines.
+    pub(super) fn timed(nodes: u32) -> Self {
+        MessageTable {
+            is_timed: true,
+            ..Self::new(nodes)
         }
     }
 
@@ -71,6 +108,9 @@ impl<P: Payload> MessageTable<P> {
         match *fact {
             Fact::Requested(node, Cast(payload)) => {
                 let record = self.records.entry((node, payload.clone())).or_default();
+                if self.is_timed {
+                    record.time_cast(moment, &self.failures, self.nodes);
+                }
                 record.casts += 1;
                 record.cast = Some(moment);
                 None
@@ -83,12 +123,15 @@ impl<P: Payload> MessageTable<P> {
                 if recovery.is_some_and(|recovery| record.is_repeated(node, recovery)) {
                     return None;
                 }
-                let cast = record.cast.unwrap_or(moment);
-                let is_owed = self.failures.is_member_since(node, cast);
-                let last = record.last;
-                let times = record.deliver(moment, node, node == *origin, self.nodes);
-                if !is_owed {
-                    record.last = last;
+                let times = record.counts.add(node, self.nodes);
+                // More deliveries than casts are duplicates, which no other process has to deliver.
+                if times <= record.due() {
+                    record.delivered += 1;
+                    if self.is_timed {
+                        record
+                            .timing(times)
+                            .add(moment, node, *origin, &self.failures);
+                    }
                 }
                 Some((record, times))
             }
@@ -106,22 +149,38 @@ impl<P: Payload> MessageTable<P> {
         self.failures.bound_since(self.nodes, moment)
     }
 
-    /// What is to be said of the deliveries that `owed` finds on the records.
+    /// Returns the last delivery by a correct process that has been a member since `moment`.
+    pub(super) fn last_delivery(
+        &self,
+        timing: &Timing,
+        moment: Moment,
+    ) -> Option<(Moment, NodeId)> {
+        let mut last = timing.last.iter().copied();
+        last.rfind(|(_, node)| self.failures.is_bound_since(*node, moment))
+    }
+
+    /// Checks the obligations that `owed` returns. It is called for each cast with its origin, record, number (from 1) and timing.
     pub(super) fn settle(
         &self,
         end: &End,
-        owed: &dyn Fn(NodeId, &MessageRecord) -> Option<Owed>,
+        owed: &dyn Fn(NodeId, &MessageRecord, u32, &Timing) -> Option<Owed>,
     ) -> Finding {
         let (mut settlement, mut one) = (Settlement::default(), None);
         for ((origin, payload), record) in &self.records {
-            let Some(due) = owed(*origin, record) else {
-                continue;
-            };
-            one = Some((payload, due.asked));
-            let (fate, by) = due.fate(end, &self.failures);
-            settlement.add(due.since, fate, &by, &|| {
-                due.told(fate, &nodes(&by), *origin, &summary(payload))
-            });
+            for (timing, number) in record.timings.iter().zip(1..) {
+                let Some(due) = owed(*origin, record, number, timing) else {
+                    continue;
+                };
+                one = Some((payload, due.asked));
+                let (fate, by) = due.fate(end);
+                settlement.add(due.since, fate, &by, &|| {
+                    let payload = match number {
+                        1 => summary(payload),
+                        _ => format!("{} (cast {number})", summary(payload)),
+                    };
+                    due.told(fate, &nodes(&by), *origin, &payload)
+                });
+            }
         }
         let correct = self.correct().count();
         let held = match (settlement.count, one) {
@@ -155,10 +214,8 @@ pub(super) struct Owed {
 
 impl Owed {
     /// What has become of it, and through whom.
-    fn fate(&self, end: &End, failures: &FailurePattern) -> (Fate, Vec<NodeId>) {
-        let is_bound = |node| failures.is_bound_since(node, self.asked);
-        let last = self.last.filter(|(_, node)| is_bound(*node));
-        match (&self.by[..], last) {
+    fn fate(&self, end: &End) -> (Fate, Vec<NodeId>) {
+        match (&self.by[..], self.last) {
             ([], Some((at, node))) => (end.fate(self.since.at, Some(at.at)), vec![node]),
             ([], None) => (Fate::Discharged, Vec::new()),
             (by, _) => (end.fate(self.since.at, None), by.to_vec()),
@@ -192,25 +249,27 @@ impl MessageRecord {
         *repeated <= self.counts.times(node)
     }
 
-    /// Counts a delivery; how many there were at `node`, with this one.
-    fn deliver(&mut self, moment: Moment, node: NodeId, own: bool, nodes: u32) -> u32 {
-        let times = self.counts.add(node, nodes);
-        // More than was cast is a duplicate, which nobody else owes.
-        if times <= self.due() {
-            self.delivered += 1;
-            self.last = Some((moment, node));
-            if own {
-                self.last_own = self.last;
-            }
-            if times > self.most {
-                self.most = times;
-                self.leads.clear();
+    /// Returns the timing of a cast by its number, from 1.
+    fn timing(&mut self, number: u32) -> &mut Timing {
+        let number = number as usize;
+        if self.timings.len() < number {
+            self.timings
+                .reserve_exact(usize::from(self.timings.is_empty()));
+            self.timings.resize_with(number, Timing::default);
+        }
+        &mut self.timings[number - 1]
+    }
+
+    /// Starts the timing of the next cast.
+    fn time_cast(&mut self, moment: Moment, failures: &FailurePattern, nodes: u32) {
+        self.timing(self.casts + 1).cast = Some(moment);
+        let Some(previous) = self.cast else { return };
+        // A process that joined since the previous cast skips the identical messages from before.
+        for node in failures.bound_since(nodes, moment) {
+            while !failures.is_member_since(node, previous) && self.times(node) < self.casts {
+                self.counts.add(node, nodes);
             }
         }
-        if times == self.most && self.leads.len() < LEADS_MAX {
-            self.leads.push((moment, node));
-        }
-        times
     }
 
     /// How often a process may deliver it. What nobody cast, one may be wrong about once.

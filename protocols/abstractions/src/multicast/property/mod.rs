@@ -9,6 +9,9 @@
 //! The books define orders for processes that crash for good: a process that recovers has lost its place in the order, and
 //! nothing is asked of it any more. Until it crashes, a process counts as correct there: without the crash the same run could
 //! have gone on, and would have been just as disordered.
+//!
+//! FIFO and causal order also apply to a process that omits messages. They stop applying to the casts of a process once it recovers,
+//! joins or becomes Byzantine. Total order compares two processes only while neither has had any fault.
 
 mod agreement;
 mod cast_order;
@@ -21,6 +24,8 @@ mod message_table;
 mod no_creation;
 mod no_duplication;
 mod spread;
+#[cfg(test)]
+mod tests;
 mod total_order;
 mod totality;
 mod validity;
@@ -251,18 +256,17 @@ pub fn checker<P: Payload, G: Promises>(
     name: &str,
     nodes: u32,
 ) -> Option<Box<dyn Property<Multicast<P, G>>>> {
-    let table = MessageTable::new(nodes);
     let property: Box<dyn Property<Port<P>>> = match name {
         "validity" => Box::new(Validity {
             whom: G::VALIDITY,
-            table,
+            table: MessageTable::timed(nodes),
         }),
-        "no_duplication" => Box::new(NoDuplication::new(table)),
+        "no_duplication" => Box::new(NoDuplication::new(MessageTable::new(nodes))),
         // Where nobody is Byzantine they are the same, and elsewhere nothing is asked of whoever is.
         "no_creation" | "integrity" => Box::new(NoCreation::new()),
         "agreement" | "uniform_agreement" => Box::new(Agreement {
             uniform: name == "uniform_agreement",
-            table,
+            table: MessageTable::timed(nodes),
         }),
         "consistency" => Box::new(Consistency::new(nodes)),
         "fifo_order" => Box::new(CastOrder::fifo(nodes)),

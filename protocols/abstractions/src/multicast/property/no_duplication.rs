@@ -2,6 +2,8 @@
 //!
 //! A process that has failed may say what it likes. As an origin it may put any payload into each cast that it was asked for, also the same
 //! twice. So its payload is a duplicate only at a process that has delivered more of its messages than it was asked to cast (BCB2).
+//!
+//! In the instant of its recovery, a process may repeat each of its earlier deliveries once.
 
 use alloc::collections::BTreeSet;
 use alloc::format;

@@ -5,7 +5,9 @@
 //! processes have delivered equally many messages from an origin. If in each instance all deliver or none, they have; so what
 //! this calls a violation is one. The reverse does not hold: who misses one instance and another misses the next go
 //! undetected. It is agreement on numbers: the k-th delivery from an origin by anybody is owed by all. It keeps a record for
-//! each message, as agreement does: about half a KiB. Who joins later has no place in this count, and is asked for nothing.
+//! each message, as agreement does: less than a KiB. Who joins later has no place in this count, and is asked for nothing.
+//!
+//! Duplicates and deliveries replayed from a log are not counted.
 
 use alloc::collections::BTreeMap;
 use core::fmt;
@@ -40,13 +42,13 @@ impl fmt::Display for Nth {
 }
 
 impl<P: Payload> Totality<P> {
-    pub(super) const fn new(nodes: u32) -> Self {
+    pub(super) fn new(nodes: u32) -> Self {
         Totality {
             table: MessageTable::new(nodes),
             delivered: BTreeMap::new(),
             numbers: Agreement {
                 uniform: false,
-                table: MessageTable::new(nodes),
+                table: MessageTable::timed(nodes),
             },
         }
     }

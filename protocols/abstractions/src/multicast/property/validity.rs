@@ -1,4 +1,7 @@
 //! Validity: what a correct process casts is delivered (BEB1, RB1, URB1).
+//!
+//! Each of several identical casts has its own deadline, and the k-th delivery at a process belongs to the k-th cast. A delivery that
+//! precedes its cast violates `no_creation` or `no_duplication`, not validity.
 
 use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
@@ -30,13 +33,16 @@ impl<P: Payload> Property<Port<P>> for Validity<P> {
 
     fn finish(&mut self, end: &End) -> Finding {
         let table = &self.table;
-        let finding = table.settle(end, &|origin, record| {
+        let finding = table.settle(end, &|origin, record, number, timing| {
             let is_bound = |cast: &_| table.failures.is_bound_since(origin, *cast);
-            let since = record.cast.filter(is_bound)?;
-            let owes = |node: &_| record.times(*node) < record.casts;
+            let since = timing.cast.filter(is_bound)?;
+            let owes = |node: &_| record.times(*node) < number;
             let (by, last) = match self.whom {
-                Whom::Everybody => (table.bound_since(since).filter(owes).collect(), record.last),
-                Whom::Caster => ([origin].into_iter().filter(owes).collect(), record.last_own),
+                Whom::Everybody => (
+                    table.bound_since(since).filter(owes).collect(),
+                    table.last_delivery(timing, since),
+                ),
+                Whom::Caster => ([origin].into_iter().filter(owes).collect(), timing.own),
             };
             Some(Owed {
                 since,

@@ -1,6 +1,10 @@
 //! Every subscriber is notified: whoever has asked for a topic hears of what is published.
 //!
 //! A subscription lasts until its client ends it, crashes or not.
+//!
+//! It starts with `Subscribed` and ends with the request to unsubscribe, which also waives the notifications in flight. An event requires
+//! no notification if the broker rejects it, or if its publisher crashes before it is accepted. `every_miss_told` applies only to the
+//! events of correct publishers. A Byzantine publisher counts as crashed, and a Byzantine subscriber as unsubscribed.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;

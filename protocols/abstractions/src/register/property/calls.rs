@@ -1,4 +1,4 @@
-//! Which answer belongs to which request: a process answers its writes in order, and its reads in order.
+//! Pairs responses with requests. A response answers the oldest pending read, or the oldest pending write of its value.
 
 use alloc::collections::{BTreeMap, VecDeque};
 
@@ -52,14 +52,18 @@ impl<V: Payload> Calls<V> {
     ) -> Step<'a, V> {
         self.failures.see(moment, fact);
         match fact {
-            Fact::Requested(node, operation) if !self.failures.has_failed(*node) => {
+            Fact::Requested(node, Operation::Read) if self.has_failed(*node) => Step::Other,
+            Fact::Requested(node, operation) => {
                 self.begun += 1;
                 let call = Call {
                     number: self.begun,
                     operation: (*operation).clone(),
                     since: moment,
                 };
-                self.open.entry(*node).or_default().push_back(call.clone());
+                // The write of a Byzantine process may take effect, but its response means nothing.
+                if !self.has_failed(*node) {
+                    self.open.entry(*node).or_default().push_back(call.clone());
+                }
                 Step::Begun(call)
             }
             Fact::Indicated(node, reply) => {
@@ -78,6 +82,11 @@ impl<V: Payload> Calls<V> {
             }
             _ => Step::Other,
         }
+    }
+
+    /// Returns whether a process is Byzantine, so that its calls never end.
+    pub(super) fn has_failed(&self, node: NodeId) -> bool {
+        self.failures.has_failed(node)
     }
 
     /// Since when the oldest call that is not over is under way, or `now`.

@@ -3,6 +3,9 @@
 //! The obligation arises with the last request to write and is discharged when the contents of all correct processes are
 //! equal; that was late if one of them changed after the deadline. What a process showed before it crashed it does not show any
 //! more, and who joined after the last write need not show anything.
+//!
+//! A restart erases the content of a process, so its deadline restarts when it recovers. Different contents are a violation once the
+//! deadlines of all correct processes have passed.
 
 use alloc::collections::BTreeMap;
 use alloc::format;

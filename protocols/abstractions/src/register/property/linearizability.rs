@@ -121,7 +121,11 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Linearizability<V> {
         };
         let step = self.calls.see(moment, fact);
         let (Fact::Requested(node, _) | Fact::Indicated(node, _)) = *fact else {
-            let fault = fact.through(|_| None, |_| None);
+            // The checker of calls ignores a Byzantine client, whose later writes may still take effect.
+            let fault = match *fact {
+                Fact::Failed(node) | Fact::Excused(node) => Some(Fact::Crashed(node)),
+                _ => fact.through(|_| None, |_| None),
+            };
             return fault.map_or(Ok(()), |fault| self.checker.see(moment, &fault));
         };
         let (progress, missed) = match step {
@@ -155,7 +159,11 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Linearizability<V> {
             }
             Step::Other => return Ok(()),
         };
-        let judged = self.say(moment, node, progress);
+        let mut judged = self.say(moment, node, progress);
+        if self.calls.has_failed(node) {
+            // No response will come, as after a crash.
+            judged = judged.and_then(|()| self.checker.see(moment, &Fact::Crashed(node)));
+        }
         judged.map_err(|violation| Violation {
             before: violation.before.or(missed),
             ..violation

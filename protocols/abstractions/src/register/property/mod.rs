@@ -2,6 +2,8 @@
 //!
 //! The checkers see what was asked and what was shown, so they tell writes by their values: a value that was written more
 //! than once is never held against anybody.
+//!
+//! A write that is requested at a Byzantine process never completes, and may take effect at any later time.
 
 mod calls;
 mod convergence;

@@ -10,6 +10,8 @@
 //! something that it had not seen before, a concurrent write has won, and that is no loss. [`Whose::Own`] looks only at
 //! values that p has written itself. With a crash a process forgets what it has seen and what it was asked: to keep it is
 //! the promise of a durable register. Nothing is asked of a process that has failed.
+//!
+//! Showing nothing does not violate `own_writes`, because no earlier write has won.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
@@ -48,6 +50,8 @@ pub struct NoLostUpdate<V> {
 struct Process<V> {
     content: Vec<V>,
     seen: BTreeMap<V, FirstSeen>,
+    /// The number of values that it has seen, including repetitions.
+    sightings: usize,
     /// What it was asked to write and has not answered, in order.
     pending: VecDeque<Write<V>>,
     /// The last write that it has answered.
@@ -59,8 +63,8 @@ struct Process<V> {
 struct FirstSeen {
     /// Its place among all that the process saw.
     place: usize,
-    /// The process wrote it itself.
-    own: bool,
+    /// The position of its first own write of the value, if there is one.
+    written: Option<usize>,
 }
 
 #[derive(Clone, Debug, Hash)]
@@ -89,6 +93,7 @@ impl<V: Payload> NoLostUpdate<V> {
         self.processes.entry(node).or_insert_with(|| Process {
             content: Vec::new(),
             seen: BTreeMap::new(),
+            sightings: 0,
             pending: VecDeque::new(),
             answered: None,
         })
@@ -99,7 +104,7 @@ impl<V: Payload> NoLostUpdate<V> {
         let process = self.process(node);
         process.pending.push_back(Write {
             value: value.clone(),
-            before: process.seen.len(),
+            before: process.sightings,
             shown: process.content.contains(value),
         });
         process.see(value, true);
@@ -169,8 +174,9 @@ impl<V: Payload> NoLostUpdate<V> {
     /// Did `node` know `shown`, which is not what it wrote, before it was asked for `write`?
     fn is_held_against(&self, node: NodeId, write: &Write<V>, shown: &V) -> bool {
         let seen = |process: &Process<V>| process.seen.get(shown).copied();
-        let known = |sight: FirstSeen| {
-            sight.place < write.before && (sight.own || self.whose == Whose::Anybody)
+        let known = |sight: FirstSeen| match self.whose {
+            Whose::Anybody => sight.place < write.before,
+            Whose::Own => sight.written.is_some_and(|written| written < write.before),
         };
         let is_ambiguous = self.writes.get(shown).is_some_and(|writes| *writes > 1);
         let sight = self.processes.get(&node).and_then(seen);
@@ -193,12 +199,13 @@ impl<V: Payload> NoLostUpdate<V> {
 
 impl<V: Payload> Process<V> {
     fn see(&mut self, value: &V, own: bool) {
-        let place = self.seen.len();
+        let (place, written) = (self.sightings, None);
+        self.sightings += 1;
         let sight = self
             .seen
             .entry(value.clone())
-            .or_insert(FirstSeen { place, own });
-        sight.own |= own;
+            .or_insert(FirstSeen { place, written });
+        sight.written = sight.written.or(own.then_some(place));
     }
 }
 

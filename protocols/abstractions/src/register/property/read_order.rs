@@ -1,4 +1,7 @@
 //! Ordering of an atomic register (ONAR3): no read returns an older value than a read that was over before.
+//!
+//! A value is older than another if its write ended before the write of the other began. A read that returns several values is as new as
+//! the newest of them. A read is not checked if it returns a value that has not been written exactly once so far.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -63,14 +66,17 @@ impl<V: Payload> ReadOrder<V> {
         content: &[V],
     ) -> Result<(), Violation> {
         self.reads += 1;
-        let value = content.first();
-        // Nothing is what was there before the first write.
-        let span = value.map_or(Some((0, 0)), |value| {
-            self.written.get(value).copied().flatten()
-        });
-        let Some((begun, ended)) = span else {
-            return Ok(());
-        };
+        // An empty content is the state before the first write.
+        let (mut value, mut begun, mut ended) = (None, 0, 0);
+        for candidate in content {
+            let Some((from, until)) = self.written.get(candidate).copied().flatten() else {
+                return Ok(());
+            };
+            ended = ended.max(until);
+            if from >= begun {
+                (value, begun) = (Some(candidate), from);
+            }
+        }
         if let Some(before) = before.filter(|before| ended < before.begun) {
             let (first, then) = (shown(&[before.value]), shown(content));
             let (other, at) = before.read;

@@ -2,6 +2,8 @@
 //!
 //! If several processes write, a read may return any value that is not overwritten: no other write began after it was written, and
 //! was over before the read began.
+//!
+//! A read that returns several values violates the property.
 
 use alloc::format;
 use alloc::vec::Vec;

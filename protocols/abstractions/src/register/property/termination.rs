@@ -39,7 +39,7 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Termination<V> {
     fn see(&mut self, moment: Moment, fact: &Fact<'_, Register<V, G>>) -> Result<(), Violation> {
         let step = self.calls.see(moment, fact);
         match (fact, step) {
-            (Fact::Requested(node, _), Step::Begun(call)) => {
+            (Fact::Requested(node, _), Step::Begun(call)) if !self.calls.has_failed(*node) => {
                 self.open.owe(call.number, moment, *node, call.operation);
             }
             (_, Step::Ended(call, _)) => {

@@ -8,6 +8,7 @@ use sim_core::kernel::property::{Disruptions, End, Fact, Finding, Moment};
 use sim_core::kernel::time::{SimTime, Span};
 
 use super::{Promises, checker};
+use crate::broken::is_violated;
 use crate::register::{Atomic, Operation, Register, Reply};
 
 type Port = Register<char, Atomic>;
@@ -119,5 +120,58 @@ fn each_checker_objects_to_its_own_mistake() {
 fn what_is_promised_has_a_number() {
     for about in Atomic::PROMISED {
         assert!(about.number.starts_with("NNAR"), "{}", about.name);
+    }
+}
+
+#[test]
+fn a_read_of_several_values_is_as_new_as_the_newest() {
+    let write = |value| (0, Fact::<Port>::Requested(NodeId(0), value));
+    let reply = |reply| (0, Fact::Indicated(NodeId(0), reply));
+    let read = || (0, Fact::Requested(NodeId(0), &Operation::Read));
+    let [both, old, new] = [vec!['a', 'b'], vec!['a'], vec!['b']].map(Reply::Value);
+    let violates = |first, second| {
+        let facts = [
+            write(&Operation::Write('a')),
+            reply(&Reply::Wrote('a')),
+            write(&Operation::Write('b')),
+            read(),
+            reply(first),
+            read(),
+            reply(second),
+        ];
+        is_violated(checker("read_order", 1), &facts)
+    };
+    assert!(violates(&both, &old));
+    assert!(!violates(&new, &both));
+}
+
+#[test]
+fn a_later_write_is_not_an_earlier_own_write() {
+    let (shows_a, shows_b) = (Reply::Changed(vec!['a']), Reply::Changed(vec!['b']));
+    let facts = [
+        Fact::<Port>::Indicated(NodeId(0), &shows_b),
+        Fact::Requested(NodeId(0), &Operation::Write('a')),
+        Fact::Indicated(NodeId(0), &shows_a),
+        Fact::Indicated(NodeId(0), &Reply::Wrote('a')),
+        Fact::Requested(NodeId(0), &Operation::Write('b')),
+        Fact::Indicated(NodeId(0), &shows_b),
+    ];
+    assert!(!is_violated(
+        checker("own_writes", 1),
+        &facts.map(|fact| (0, fact))
+    ));
+}
+
+#[test]
+fn the_write_of_a_byzantine_process_may_be_read() {
+    let value = Reply::Value(vec!['a']);
+    let facts = [
+        (0, Fact::<Port>::Failed(NodeId(0))),
+        (1, Fact::Requested(NodeId(0), &Operation::Write('a'))),
+        (2, Fact::Requested(NodeId(1), &Operation::Read)),
+        (3, Fact::Indicated(NodeId(1), &value)),
+    ];
+    for name in ["termination", "regularity", "linearizability"] {
+        assert!(!is_violated(checker(name, 2), &facts), "{name}");
     }
 }

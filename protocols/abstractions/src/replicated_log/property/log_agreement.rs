@@ -22,7 +22,7 @@ pub struct LogAgreement<C> {
     failures: FailurePattern,
     /// The command at an index, and who said it first, when.
     said: BTreeMap<u64, (C, NodeId, Moment)>,
-    /// The last index that each replica has committed or restored in its current incarnation.
+    /// The highest index that each replica has committed or restored in its current incarnation.
     applied: BTreeMap<NodeId, u64>,
     /// Ranges that a replica passed over: the index before the range, and the commit that followed it.
     gaps: BTreeMap<u64, (u64, NodeId, Moment)>,
@@ -50,6 +50,12 @@ impl<C> LogAgreement<C> {
 }
 
 impl<C: Payload> LogAgreement<C> {
+    /// Records that a replica has reached an index, and returns the highest index that it had reached before.
+    fn advance(&mut self, node: NodeId, index: u64) -> u64 {
+        let applied = self.applied.entry(node).or_insert(0);
+        core::mem::replace(applied, index.max(*applied))
+    }
+
     /// Checks that this replica skips no known command, and that no other replica skipped this one.
     fn check_gaps(
         &mut self,
@@ -69,7 +75,7 @@ impl<C: Payload> LogAgreement<C> {
                 ..Violation::new(moment, &nodes, what)
             })
         };
-        let previous = self.applied.insert(node, index).unwrap_or(0);
+        let previous = self.advance(node, index);
         if previous.saturating_add(1) < index {
             if let Some((index, (command, other, at))) = self.said.range(previous + 1..index).next()
             {
@@ -93,7 +99,7 @@ impl<C: Payload> Property<ReplicatedLog<C>> for LogAgreement<C> {
             Fact::Indicated(node, _) if self.failures.has_failed(*node) => return Ok(()),
             Fact::Indicated(node, Notice::Committed { index, command }) => (node, index, command),
             Fact::Indicated(node, Notice::Restored { index, .. }) => {
-                self.applied.insert(*node, *index);
+                self.advance(*node, *index);
                 return Ok(());
             }
             Fact::Crashed(node) => {

@@ -142,3 +142,14 @@ fn equal_commands_each_need_an_index() {
     ];
     assert_eq!(broken(&two_indexes), [""; 0]);
 }
+
+#[test]
+fn a_repeated_entry_does_not_make_later_ones_look_skipped() {
+    let steps = [
+        Said(0, 1, 'a'),
+        Said(0, 2, 'b'),
+        Said(0, 1, 'a'),
+        Said(0, 3, 'c'),
+    ];
+    assert_eq!(broken(&steps), ["log_order"]);
+}

@@ -87,7 +87,14 @@ impl<S: Service> ExactlyOnceEffect<S> {
                 if let Some(effect) = executed.effect {
                     // What is refused has no effect to wait for.
                     let took_effect = S::took_effect(&executed.request, &executed.reply);
-                    let is_done = self.calls.discharge(&executed.key, moment);
+                    let key = &executed.key;
+                    // A client that omits messages is not correct, so its calls have no deadline.
+                    let is_exempt = self.observer.failures.has_omitted(key.client)
+                        && self.calls.note(key).is_some_and(|owed| !owed.succeeded);
+                    let is_done = match is_exempt {
+                        true => self.calls.take(key).is_some(),
+                        false => self.calls.discharge(key, moment),
+                    };
                     self.had += u64::from(is_done && took_effect);
                     if *honest && *occurrence == Occurrence::Rewound {
                         let (key, request) = (executed.key, summary(&executed.request));
@@ -236,5 +243,15 @@ mod tests {
             |checker: &ExactlyOnceEffect<_>| checker.effects.entries() + checker.calls.open();
         let most = harness.a_million_calls(held);
         assert!(most <= 12, "{most}");
+    }
+
+    #[test]
+    fn a_late_effect_is_no_violation_if_the_client_omitted_a_message() {
+        let mut harness = Harness::new(ExactlyOnceEffect::new());
+        let call = harness.begin(0, Add(1));
+        assert_eq!(harness.fact(&Fact::Omitted(call.client)), Ok(()));
+        harness.wait(5_000);
+        harness.execute(2, call, Add(1), Is(1), Some(1));
+        assert!(matches!(harness.finish(), Finding::Held(_)));
     }
 }

@@ -2,6 +2,9 @@
 //!
 //! Checkers tell calls apart by their [`Key`](super::Key)s. A client is *correct* for a call if it has neither crashed nor failed
 //! since the call began. Checkers ignore what failed clients say, and blame nobody for what failed servers say.
+//!
+//! The checkers assume a well-formed history: a call begins once, at the client that its key names, before any server executes it, and it
+//! ends at most once, in the same incarnation of that client.
 
 mod at_most_once_effect;
 mod availability;

@@ -5,6 +5,8 @@
 //!
 //! In the instant of its recovery a server repeats its last effect. That is nothing new, unless the server had crashed before it
 //! could say it.
+//!
+//! Effects are identified by their numbers: a report in that instant is a repetition unless its number exceeds that of the last effect.
 
 use alloc::collections::{BTreeMap, VecDeque};
 
@@ -133,6 +135,10 @@ impl Observer {
     ) -> Occurrence {
         let effect = match executed.effect {
             None => return Occurrence::New,
+            // A Byzantine replica must not change what counts as new for the others.
+            Some(EffectNumber::Shared(_)) if self.failures.has_failed(server) => {
+                return Occurrence::New;
+            }
             Some(EffectNumber::Shared(number)) => return self.shared.see(number, executed.key),
             Some(EffectNumber::Own(number)) => number,
         };
@@ -155,18 +161,21 @@ impl Observer {
 
 impl SharedEffects {
     fn see(&mut self, number: u64, key: Key) -> Occurrence {
-        let last = self.0.back().map_or(0, |(last, _)| *last);
-        let known = self.0.iter().rev().find(|(known, _)| *known == number);
-        let occurrence = match known {
-            _ if number > last => Occurrence::New,
-            Some((_, known)) if *known != key => Occurrence::Rewound,
-            _ => return Occurrence::Replayed,
+        let index = self.0.partition_point(|(known, _)| *known < number);
+        let occurrence = match self.0.get(index) {
+            Some(known) if *known == (number, key) => return Occurrence::Replayed,
+            Some((known, _)) if *known == number => {
+                self.0.truncate(index);
+                Occurrence::Rewound
+            }
+            // It is older than all that are remembered.
+            _ if index == 0 && self.0.len() == SHARED_MAX => return Occurrence::Replayed,
+            _ => Occurrence::New,
         };
-        self.0.retain(|(known, _)| *known < number);
-        if self.0.len() == SHARED_MAX {
+        self.0.insert(index, (number, key));
+        if self.0.len() > SHARED_MAX {
             self.0.pop_front();
         }
-        self.0.push_back((number, key));
         occurrence
     }
 }
@@ -195,5 +204,51 @@ impl<'a, S: Service> Observation<'a, S> {
                 attempts: *attempts,
             },
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::broken::is_violated;
+    use crate::rpc::property::checker;
+    use crate::rpc::{Counter, CounterReply, CounterRequest};
+
+    /// Returns whether reports by node 0 and by the Byzantine node 1 violate `at_most_once_effect`.
+    /// A report is the server, the number of the call, and the number of the effect.
+    fn has_duplicate(reports: [(u32, u32, u64); 3]) -> bool {
+        let reports = reports.map(|(server, number, effect)| {
+            let executed = Executed {
+                key: Key {
+                    client: NodeId(2),
+                    incarnation: 0,
+                    number,
+                    part: 0,
+                },
+                request: CounterRequest::Add(1),
+                reply: CounterReply::Is(1),
+                effect: Some(EffectNumber::Shared(effect)),
+            };
+            (NodeId(server), Either::Right(executed))
+        });
+        let mut facts = alloc::vec![(0, Fact::<Rpc<Counter>>::Failed(NodeId(1)))];
+        facts.extend(
+            reports
+                .iter()
+                .map(|(server, report)| (0, Fact::Indicated(*server, report))),
+        );
+        is_violated(checker("at_most_once_effect", 3), &facts)
+    }
+
+    #[test]
+    fn a_shared_effect_that_is_reported_out_of_order_is_new() {
+        assert!(has_duplicate([(0, 1, 1), (0, 2, 3), (0, 1, 2)]));
+        assert!(!has_duplicate([(0, 1, 1), (0, 2, 3), (0, 1, 1)]));
+    }
+
+    #[test]
+    fn a_byzantine_replica_neither_hides_nor_causes_a_duplicate() {
+        assert!(has_duplicate([(0, 1, 1), (1, 1, 2), (0, 1, 2)]));
+        assert!(!has_duplicate([(0, 1, 1), (1, 2, 1), (0, 1, 1)]));
     }
 }

@@ -1,4 +1,6 @@
 //! All or nothing: a saga has the effect of all its steps in the end, or none.
+//!
+//! A saga has one outcome: a coordinator that repeats it after a recovery must not change it.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -9,12 +11,15 @@ use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Pro
 
 use crate::atomic_commit::Outcome;
 use crate::saga::port::{Progress, SagaId, Sagas};
+use crate::seen::Seen;
 
 /// The checker. It remembers sagas that have not ended.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct AllOrNothing {
     failures: FailurePattern,
     open: BTreeMap<SagaId, Steps>,
+    /// The sagas that have ended, by outcome, coordinator and incarnation.
+    outcomes: Seen<(Outcome, NodeId, u32)>,
     ended: u64,
 }
 
@@ -27,7 +32,20 @@ struct Steps {
 
 impl AllOrNothing {
     fn on_end(&mut self, saga: SagaId, outcome: Outcome, moment: Moment) -> Result<(), Violation> {
-        // Whoever recovers says it again.
+        let (opposite, what) = match outcome {
+            Outcome::Commit => (Outcome::Abort, "committed after it had aborted"),
+            Outcome::Abort => (Outcome::Commit, "aborted after it had committed"),
+        };
+        let origin = |outcome| (outcome, saga.coordinator, saga.incarnation);
+        if self.outcomes.contains_from(origin(opposite), saga.number) {
+            return Err(Violation::new(
+                moment,
+                &[saga.coordinator],
+                format!("saga {saga} {what}"),
+            ));
+        }
+        self.outcomes.insert_from(origin(outcome), saga.number);
+        // A recovering coordinator repeats the outcome.
         let Some(Steps { of, done }) = self.open.remove(&saga) else {
             return Ok(());
         };

@@ -25,18 +25,19 @@ impl Property<Sagas> for Isolation {
         let Fact::Indicated(node, said) = *fact else {
             return Ok(());
         };
-        // What somebody says again when it recovers is no news: others may take the room now.
-        if self.failures.has_failed(node) || self.failures.recovery(node, moment).is_some() {
+        if self.failures.has_failed(node) {
             return Ok(());
         }
         let done = self.done.entry(node).or_default();
         match *said {
             Progress::Done(saga) => {
-                self.steps += 1;
-                done.insert(saga, None);
+                self.steps += u64::from(!done.contains_key(&saga));
+                done.entry(saga).or_default();
             }
+            // A recovering service repeats an old refusal. Other sagas may hold the capacity by now.
+            Progress::Refused(_) if self.failures.recovery(node, moment).is_some() => (),
             Progress::Refused(saga) => {
-                for refused in done.values_mut() {
+                for (_, refused) in done.iter_mut().filter(|(other, _)| **other != saga) {
                     refused.get_or_insert((saga, moment));
                 }
             }

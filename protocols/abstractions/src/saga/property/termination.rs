@@ -1,4 +1,6 @@
 //! Termination: no saga stays half done.
+//!
+//! The obligation lapses if the coordinator omits a message or becomes Byzantine, but not if it crashes.
 
 use alloc::format;
 

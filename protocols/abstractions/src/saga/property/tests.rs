@@ -7,7 +7,7 @@ use sim_core::kernel::property::Fact;
 
 use super::{ASKABLE, checker};
 use crate::atomic_commit::Outcome;
-use crate::broken::broken;
+use crate::broken::{broken, is_violated};
 use crate::saga::{Progress, SagaId};
 
 /// Nodes 1 and 2 are services.
@@ -73,4 +73,24 @@ fn who_is_refused_because_of_what_is_taken_back_was_not_isolated() {
     assert_eq!(violated(&dirty), ["isolation"]);
     let kept = [done(2, 0), ended(0, Outcome::Commit), ends];
     assert_eq!(violated(&[&first[..], &second, &kept].concat()), [""; 0]);
+}
+
+#[test]
+fn a_saga_cannot_change_its_outcome() {
+    let (commit, abort) = (ended(0, Outcome::Commit), ended(0, Outcome::Abort));
+    assert_eq!(violated(&[begun(0), abort, abort]), [""; 0]);
+    assert_eq!(violated(&[begun(0), abort, commit]), ["all_or_nothing"]);
+}
+
+#[test]
+fn isolation_counts_a_step_that_is_first_reported_in_a_recovery() {
+    let (service, compensation) = (NodeId(1), Progress::Compensated(saga(0)));
+    let facts = [
+        (0, Fact::Crashed(service)),
+        (1, Fact::Recovered(service)),
+        (1, Fact::Indicated(service, &Progress::Done(saga(0)))),
+        (2, Fact::Indicated(service, &Progress::Refused(saga(1)))),
+        (3, Fact::Indicated(service, &compensation)),
+    ];
+    assert!(is_violated(checker("isolation"), &facts));
 }

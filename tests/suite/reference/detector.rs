@@ -1,0 +1,96 @@
+//! Failure detectors (Chandra and Toueg 1996).
+
+use abstractions::detector::Opinion::{self, Restore, Suspect};
+use scenarios::run::SeenFact;
+use sim_core::kernel::id::NodeId;
+use sim_core::kernel::property::About;
+use sim_core::kernel::time::SimTime;
+
+use super::history::{Verdict::*, *};
+
+/// The interval in which the node of `from` suspects `suspect`.
+struct Suspicion {
+    suspect: NodeId,
+    from: Point,
+    /// When it was revoked, or forgotten in a crash.
+    until: Option<Point>,
+}
+
+pub fn check(h: &History, about: &About) -> Option<Verdict> {
+    let opinions = h.indications::<Opinion>();
+    let suspicions = select(&opinions, |opinion| match opinion {
+        Suspect(node) => Some(*node),
+        Restore(_) => None,
+    });
+    let suspicions: Vec<Suspicion> = suspicions
+        .iter()
+        .map(|s| {
+            let restore = first(&opinions, |e| {
+                e.index > s.index && e.node == s.node && e.value == Restore(s.value)
+            });
+            let until = restore
+                .into_iter()
+                .chain(h.next(SeenFact::Crashed, s.node, s.index))
+                .min();
+            Suspicion {
+                suspect: s.value,
+                from: s.point,
+                until,
+            }
+        })
+        .collect();
+    Some(match about.name {
+        "strong_accuracy" => always(&suspicions, |s| {
+            let (node, index) = (s.suspect, s.from.index);
+            h.has_crashed(node, index) || h.is_away(node, index) || h.is_byzantine(node, index)
+        }),
+        "strong_completeness" => all(h.nodes(), |crashed| {
+            let crash = h.last(SeenFact::Crashed, crashed, END);
+            let Some(crash) = crash.filter(|_| h.is_down(crashed, END) && !h.is_away(crashed, END))
+            else {
+                return Holds;
+            };
+            all(
+                h.nodes()
+                    .into_iter()
+                    .filter(|node| h.is_correct_since(*node, crash.index)),
+                |node| {
+                    let permanent = suspicions
+                        .iter()
+                        .find(|s| s.from.node == node && s.suspect == crashed && s.until.is_none());
+                    h.eventually(h.since_recovery(node, crash.at), permanent.map(|s| s.from))
+                },
+            )
+        }),
+        "eventual_strong_accuracy" => all(&suspicions, |s| eventually_accurate(h, s)),
+        _ => return None,
+    })
+}
+
+fn eventually_accurate(h: &History, s: &Suspicion) -> Verdict {
+    if !h.is_correct(s.from.node, END) || !h.is_correct(s.suspect, END) {
+        return Holds;
+    }
+    // The suspicion is justified as long as the suspect is down.
+    let recovery = h.last(
+        SeenFact::Recovered,
+        s.suspect,
+        s.until.map_or(END, |until| until.index),
+    );
+    if s.until
+        .is_some_and(|until| h.is_down(s.suspect, until.index))
+    {
+        return Holds;
+    }
+    let false_from = recovery.map_or(s.from, |recovery| recovery.max(s.from));
+    let repairs = h
+        .disruptions()
+        .into_iter()
+        .filter(|(start, _)| *start <= false_from.at)
+        .map(|(_, end)| end);
+    let stable = repairs
+        .chain(recovery.map(|recovery| recovery.at))
+        .max()
+        .unwrap_or(SimTime::ZERO);
+    h.eventually(stable, s.until)
+}

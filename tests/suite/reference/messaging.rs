@@ -1,0 +1,376 @@
+//! Message queues and partitioned logs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use abstractions::messaging::Progress::{self, *};
+use abstractions::messaging::{Cluster, Demand, End, MessageId, Messaging, QUEUES_MAX};
+use sim_core::kernel::either::Either::{Left, Right};
+use sim_core::kernel::port::{Ind, Req};
+use sim_core::kernel::property::About;
+use sim_core::kernel::text::Text;
+
+use super::history::{Verdict::*, *};
+
+pub type Port = Cluster<Messaging>;
+type Events = [Event<Progress>];
+
+/// The processing of a message from a queue, or of a record from a log.
+struct Effect<'e> {
+    id: MessageId,
+    key: &'e Text,
+    partition: u32,
+    offset: u64,
+}
+
+fn flatten(indications: &[Event<Ind<Port>>]) -> Vec<Event<Progress>> {
+    select(indications, |(Left(e) | Right(Left(e) | Right(e)))| {
+        Some(e.clone())
+    })
+}
+
+/// A producer publishes a message once, before anything else happens to it, and announces a change before it is committed or processed.
+/// A message that was rejected is not accepted later.
+pub fn is_well_formed(h: &History) -> bool {
+    let events = flatten(&h.untrusted_indications());
+    events.iter().all(|e| {
+        let earlier = before(&events, e.index);
+        let has = |progress| earlier.iter().any(|other| other.value == progress);
+        let is_own = |id: MessageId| id.producer.node == e.node && id.producer.queue == 0;
+        match e.value {
+            Announced(id) => {
+let is_processed = earlier.iter().any(|x| matches!(x.value, Processed { id: of, .. } | Read { id: of, .. } if of.in_queue(0) == id));
+is_own(id) && !is_processed
+}
+Committed(id) => has(Announced(id)),
+            Published(id) => is_own(id) && !has(Published(id)),Requested(id) => is_own(id) && !has(Replied(id)) && !has(Refused(id)),
+            Accepted(id) => is_own(id) && has(Published(id)) && !has(Refused(id)),
+Refused(id) => is_own(id) && has(Published(id)),
+Processed { id, .. } | Read { id, .. } | Ended { id, .. } | Routed { id, .. } => has(Published(id.in_queue(0))),
+            _ => true,
+        }
+    })
+}
+
+pub fn check(h: &History, about: &About) -> Option<Verdict> {
+    let events = flatten(&h.indications());
+    let effects = select(&events, |event| match event {
+        Processed { id, key, place, .. } => Some(Effect {
+            id: *id,
+            key,
+            partition: 0,
+            offset: *place,
+        }),
+        Read { id, key, at } => Some(Effect {
+            id: *id,
+            key,
+            partition: at.partition,
+            offset: at.offset,
+        }),
+        _ => None,
+    });
+    let reported = |progress: Progress| first(&events, |e| e.value == progress);
+    let is_first = |x: &&Event<Effect>| {
+        before(&effects, x.index)
+            .iter()
+            .all(|y| y.value.id != x.value.id)
+    };
+    let firsts = || effects.iter().filter(is_first).collect::<Vec<_>>();
+    let processed_changes = || {
+        effects
+            .iter()
+            .map(|x| (x.point, x.value.id.in_queue(0)))
+            .filter(|(_, id)| reported(Announced(*id)).is_some())
+    };
+    Some(match about.name {
+        "no_lost_message" => all(&events, |e| match e.value {
+            Accepted(id) => h.eventually_unless_byzantine(e.node, e.at, settled(&events, id, 0)),
+            _ => Holds,
+        }),
+        "no_duplicate_effect" => {
+            let requests = select(&h.requests::<Req<Port>>(), |request| match request {
+                Left(Demand::Replay(replay)) => Some(*replay),
+                _ => None,
+            });
+            let may_repeat = |x: Point| {
+                h.is_recovering(x)
+                    || is_replaced(&events, x)
+                    || before(&events, x.index)
+                        .iter()
+                        .any(|e| (e.node, e.at) == (x.node, x.at) && matches!(e.value, TookOver(_)))
+            };
+            always(
+                effects
+                    .iter()
+                    .filter(|x| !is_first(x) && !may_repeat(x.point)),
+                |x| {
+                    let (id, earlier) = (x.value.id, before(&events, x.index));
+                    let count = before(&effects, x.index + 1)
+                        .iter()
+                        .filter(|y| y.value.id == id && (is_first(y) || !may_repeat(y.point)))
+                        .count();
+                    let published = reported(Published(id.in_queue(0)));
+                    let is_replay = |e: &&Event<Progress>| matches!(e.value, Replayed(replay) if replay.is_for(id.producer.group()));
+                    let started = earlier
+                        .iter()
+                        .filter(is_replay)
+                        .filter(|e| Some(e.point) > published)
+                        .count();
+                    // A broker may crash after it has started a replay and before it reports that.
+                    let unreported = before(&requests, x.index).iter().filter(|r| {
+                        let identical = points(&requests, |other| other.value == r.value);
+                        r.value.is_for(id.producer.group())
+                            && response(
+                                r.point,
+                                &identical,
+                                &points(earlier, |e| e.value == Replayed(r.value)),
+                            )
+                            .is_none()
+                    });
+                    count <= 1 + started + unreported.count()
+                },
+            )
+        }
+        "key_order" => {
+            let stream = |x: &Effect| (x.id.producer.node, x.id.producer.queue, x.key.clone());
+            let position = |x: &Effect| (x.id.producer.incarnation, x.id.number);
+            let firsts = firsts();
+            always(&firsts, |x| {
+                firsts.iter().all(|y| {
+                    y.index >= x.index
+                        || position(&y.value) < position(&x.value)
+                        || stream(&y.value) != stream(&x.value)
+                })
+            })
+        }
+        "partition_order" => {
+            let firsts = firsts();
+            always(&firsts, |x| {
+                let partition = |x: &Effect| (x.id.producer.queue, x.partition);
+                let earlier = firsts
+                    .iter()
+                    .filter(|y| y.index < x.index && partition(&y.value) == partition(&x.value));
+                let offsets: Vec<u64> = earlier.map(|y| y.value.offset).collect();
+                // An offset that is used again shows that the log was truncated there.
+                offsets.contains(&x.value.offset)
+                    || offsets.last().is_none_or(|last| *last < x.value.offset)
+            })
+        }
+        "every_publish_answered" => all(&events, |e| match e.value {
+            Published(id) => h.eventually_answered(
+                e.point,
+                first(&events, |a| {
+                    a.index > e.index && (a.value == Accepted(id) || a.value == Refused(id))
+                }),
+            ),
+            _ => Holds,
+        }),
+        "every_reply_received" => all(&events, |e| match e.value {
+            Requested(id) => {
+                let done = first(&events, |r| {
+                    r.value == Replied(id) || r.value == Refused(id)
+                });
+                match h.has_omitted(e.node, done.map_or(END, |done| done.index)) {
+                    true => Holds,
+                    false => h.eventually_if(h.is_correct(e.node, END), e.at, done),
+                }
+            }
+            _ => Holds,
+        }),
+        "no_lost_event" => all(&events, |e| match e.value {
+            Committed(id) => h.eventually_unless_byzantine(
+                id.producer.node,
+                e.at,
+                first(&effects, |x| x.value.id.in_queue(0) == id),
+            ),
+            _ => Holds,
+        }),
+        "no_ghost_event" => all(processed_changes(), |(x, id)| {
+            h.eventually_unless_byzantine(id.producer.node, x.at, reported(Committed(id)))
+        }),
+        "no_early_event" => always(processed_changes(), |(x, id)| {
+            h.is_byzantine(id.producer.node, x.index)
+                || reported(Committed(id)).is_some_and(|commit| commit < x)
+        }),
+        "no_leaked_field" => always(&events, |e| {
+            !matches!(
+                e.value,
+                Learned {
+                    forbidden: Some(_),
+                    ..
+                }
+            )
+        }),
+        "every_record_replayed" => all(&events, |e| match e.value {
+            Replayed(replay) if replay.from == 0 => {
+                let Some(groups) = groups(&events) else {
+                    return Excluded;
+                };
+                all(before(&events, e.index), |accepted| {
+                    let Accepted(record) = accepted.value else {
+                        return Holds;
+                    };
+                    all(
+                        groups.iter().filter(|group| replay.is_for(**group)),
+                        |group| {
+                            h.eventually_unless_byzantine(
+                                e.node,
+                                e.at,
+                                first(&events, |x| match x.value {
+                                    Read { id, .. } | Processed { id, .. } => {
+                                        id == record.for_group(*group) && x.index > e.index
+                                    }
+                                    Ended { id, .. } => id == record,
+                                    _ => false,
+                                }),
+                            )
+                        },
+                    )
+                })
+            }
+            _ => Holds,
+        }),
+        "exact_counts" => exact_counts(h, &events),
+        _ => return None,
+    })
+}
+
+/// Returns when the fate of a copy became known that entered its queue at position `entered`.
+fn settled(events: &Events, copy: MessageId, entered: usize) -> Option<Point> {
+    let direct = first(events, |e| match e.value {
+        Processed { id, .. } | Read { id, .. } => id == copy,
+        Ended { id, why, .. } => {
+            id == copy && e.index > entered && !matches!(why, End::Deleted | End::Replaced)
+        }
+        _ => false,
+    });
+    // `Routed` moves the copy that it names. If it names the message, it moves every copy that is in none of its queues.
+    let route = events
+        .iter()
+        .filter(|e| e.index > entered)
+        .find_map(|e| match &e.value {
+            Routed { id, queues }
+                if *id == copy
+                    || *id == copy.in_queue(0) && !queues.contains(&copy.producer.queue) =>
+            {
+                Some((e.point, queues))
+            }
+            _ => None,
+        });
+    let Some((moved, queues)) = route else {
+        return direct;
+    };
+    let targets = queues
+        .iter()
+        .map(|queue| settled(events, copy.in_queue(*queue), moved.index));
+    let indirect = targets
+        .into_iter()
+        .try_fold(moved, |last, target| Some(last.max(target?)));
+    // After a failover, the new broker may still deliver a copy that the old one moved.
+    let direct = direct.filter(|direct| *direct < moved || copy.producer.queue != 0);
+    direct.into_iter().chain(indirect).min()
+}
+
+/// Returns the consumer groups of a log, or `None` if they change after the first record is accepted or counted.
+fn groups(events: &Events) -> Option<Vec<u8>> {
+    let routes = select(events, |event| match event {
+        Routed { queues, .. } => Some(queues),
+        _ => None,
+    });
+    let Some(route) = routes.first() else {
+        return Some(vec![0]);
+    };
+    let is_fixed = routes.iter().all(|other| other.value == route.value)
+        && route.value.iter().all(|queue| *queue > QUEUES_MAX)
+        && !before(events, route.index)
+            .iter()
+            .any(|e| matches!(e.value, Accepted(_) | Counted { .. }));
+    is_fixed.then(|| route.value.iter().map(|queue| queue - QUEUES_MAX).collect())
+}
+
+/// Returns the takeover with the greatest number before a position.
+fn takeover(events: &Events, index: usize) -> Option<&Event<Progress>> {
+    before(events, index)
+        .iter()
+        .filter(|e| matches!(e.value, TookOver(_)))
+        .max_by_key(|e| &e.value)
+}
+
+/// Returns whether another broker has taken over from the node of `point`.
+fn is_replaced(events: &Events, point: Point) -> bool {
+    before(events, point.index)
+        .iter()
+        .any(|e| e.node == point.node && matches!(e.value, TookOver(_)))
+        && takeover(events, point.index).is_some_and(|takeover| takeover.node != point.node)
+}
+
+fn exact_counts(h: &History, events: &Events) -> Verdict {
+    let mut counts = select(events, |event| match event {
+        Counted { key, count, group } => Some((key, *group, *count)),
+        _ => None,
+    });
+    counts.retain(|c| !is_replaced(events, c.point));
+    if counts.is_empty() {
+        return Holds;
+    }
+    // The true number of records is unknown if a node's reports cannot be trusted.
+    if h.nodes().into_iter().any(|node| h.is_byzantine(node, END)) {
+        return Excluded;
+    }
+    let Some(groups) = groups(events) else {
+        return Excluded;
+    };
+    let requests = select(&h.requests::<Req<Port>>(), |request| match request {
+        Left(Demand::Publish(publish) | Demand::Change(publish)) => Some(publish.key.clone()),
+        _ => None,
+    });
+    // The first `Published` after a request names its record.
+    let records = requests.iter().filter_map(|r| {
+        let e = events
+            .iter()
+            .find(|e| e.node == r.node && e.index > r.index && matches!(e.value, Published(_)))?;
+        let is_last = before(&requests, e.index)
+            .iter()
+            .rfind(|other| other.node == r.node)?
+            .point
+            == r.point;
+        let Published(id) = e.value else { return None };
+        is_last.then(|| {
+            (
+                &r.value,
+                e.point,
+                first(events, |a| a.index > e.index && a.value == Accepted(id)),
+            )
+        })
+    });
+    let records: Vec<(&Text, Point, Option<Point>)> = records.collect();
+    let keys: BTreeSet<&Text> = records
+        .iter()
+        .map(|record| record.0)
+        .chain(counts.iter().map(|c| c.value.0))
+        .collect();
+    all(groups, |group| {
+        all(&keys, |key| {
+            let records = || records.iter().filter(|record| record.0 == *key);
+            let is_exact_after = |e: &Event<Progress>| {
+                let since = takeover(events, e.index + 1).map(|takeover| takeover.point);
+                let current = before(&counts, e.index + 1)
+                    .iter()
+                    .filter(|c| (c.value.0, c.value.1) == (*key, group) && Some(c.point) > since);
+                let by_node: BTreeMap<_, _> = current.map(|c| (c.node, c.value.2)).collect();
+                let accepted =
+                    records().filter(|record| record.2.is_some_and(|accepted| accepted <= e.point));
+                let published = records().filter(|record| record.1 <= e.point);
+                (accepted.count() as u64..=published.count() as u64)
+                    .contains(&by_node.values().sum())
+            };
+            let exact: Vec<bool> = events.iter().map(is_exact_after).collect();
+            let restarts = |k: &usize| records().any(|record| record.2 == Some(events[*k].point));
+            all((0..events.len()).filter(|k| !exact[*k]), |k| {
+                match (k + 1..events.len()).find(|k| exact[*k] || restarts(k)) {
+                    Some(next) if restarts(&next) => Holds,
+                    next => h.eventually(events[k].at, next.map(|next| events[next].point)),
+                }
+            })
+        })
+    })
+}

@@ -1,0 +1,512 @@
+//! Differential tests of the online property checkers against naive offline reference checks.
+//!
+//! Each reference check follows the definition of its property, looks at the whole history, and shares no code with the online
+//! checker. Both must reach the same verdict on recorded histories, and on histories in which one indication is mutated.
+//!
+//! To add a property, add an arm to the `check` function of its port. The tests fail until both a pass and a violation of it have
+//! been observed; `extra.ron` is the place for a scenario that the library lacks. A disagreement is reported as a shrunk history, in
+//! which `-` and `+` mark the mutation.
+
+mod clock;
+mod consensus;
+mod detector;
+mod exclusion;
+mod history;
+mod linearizability;
+mod link;
+mod messaging;
+mod multicast;
+mod mutation;
+mod publish_subscribe;
+mod register;
+mod replicated_log;
+mod rpc;
+mod saga;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write;
+use std::fs;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
+
+use abstractions::atomic_commit::AtomicCommit;
+use abstractions::clock::{AnyTime, Clocked};
+use abstractions::consensus::{Bit, Consensus, Randomized, Uniform};
+use abstractions::detector::{Accurate, Detector};
+use abstractions::exclusion::Exclusion;
+use abstractions::lease::Lease;
+use abstractions::multicast::{BestEffort, Multicast};
+use abstractions::register::Register;
+use abstractions::replicated_log::ReplicatedLog;
+use rand::SeedableRng;
+use rand_chacha::ChaCha8Rng;
+use scenarios::format::{FaultFamily, Overrides, Scenario, Sources, read};
+use scenarios::run::{Seen, SeenFact, record_history};
+use scenarios::search::{Chaos, Hunt, Surroundings};
+use scenarios::stage::{Asked, Watched, Whom};
+use shipped::shipped;
+use sim_core::kernel::port::{Ind, Net, Port, Req};
+use sim_core::kernel::property::{About, Disruptions, End, Finding, Kind};
+use sim_core::kernel::text::Text;
+use sim_core::kernel::time::Span;
+use sim_core::kernel::wire;
+
+use crate::golden::files;
+use history::{History, Verdict};
+use mutation::{Diff, Side, below};
+
+/// The reference checks are polynomial, so longer histories are truncated.
+const MAX_FACTS: usize = 150;
+const MAX_NODES: u32 = 10;
+const MAX_EVENTS: u64 = 2_500;
+
+/// Returns the verdict on a property, or `None` if it has no reference check.
+type Check = fn(&History, &About) -> Option<Verdict>;
+
+/// The reference checks of one port.
+struct Reference {
+    port: &'static str,
+    /// The name or number of a property that no later port in [`REFERENCES`] has.
+    marker: &'static str,
+    check: Check,
+    /// The precondition of all its properties. Every recorded history must meet it; mutations that do not are skipped.
+    is_well_formed: fn(&History) -> bool,
+    /// Formats a fact. Returns `None` if its bytes are not valid for the port.
+    format: fn(&SeenFact) -> Option<String>,
+}
+
+const fn reference<P: Port>(port: &'static str, marker: &'static str, check: Check) -> Reference {
+    let format = |fact: &SeenFact| {
+        Some(match fact {
+            SeenFact::Requested(node, bytes) => {
+                format!("{node} <- {}", wire::decode::<Req<P>>(bytes)?)
+            }
+            SeenFact::Indicated(node, bytes) => {
+                let indication =
+                    wire::decode::<Ind<P>>(bytes).filter(|value| wire::encode(value) == *bytes)?;
+                format!("{node} -> {indication:?}")
+            }
+            fault => format!("{fault:?}"),
+        })
+    };
+    Reference {
+        port,
+        marker,
+        check,
+        is_well_formed: |_| true,
+        format,
+    }
+}
+
+impl Reference {
+    const fn assuming(self, is_well_formed: fn(&History) -> bool) -> Reference {
+        Reference {
+            is_well_formed,
+            ..self
+        }
+    }
+}
+
+const REFERENCES: &[Reference] = &[
+    reference::<Net<Text>>("link", "fair_loss", link::check),
+    reference::<Clocked<Text, AnyTime, BestEffort>>(
+        "clock",
+        "characterizes_causality",
+        clock::check,
+    ),
+    reference::<Multicast<Text, BestEffort>>("multicast", "no_duplication", multicast::check),
+    reference::<Consensus<Text, Uniform>>("consensus", "UC1", consensus::check::<Text>),
+    reference::<Consensus<Bit, Randomized>>("binary consensus", "RC1", consensus::check::<Bit>),
+    reference::<AtomicCommit>("atomic commit", "NBAC1", consensus::check_commit),
+    reference::<Detector<Accurate>>("detector", "strong_completeness", detector::check),
+    reference::<Exclusion>("exclusion", "request_order", exclusion::check),
+    reference::<Lease>("lease", "eventual_grant", exclusion::check_lease),
+    reference::<Register<Text>>("register", "regularity", register::check),
+    reference::<ReplicatedLog<Text>>("log", "log_agreement", replicated_log::check),
+    reference::<rpc::Port>("rpc", "honest_outcome", rpc::check).assuming(rpc::is_well_formed),
+    reference::<messaging::Port>("messaging", "no_lost_message", messaging::check)
+        .assuming(messaging::is_well_formed),
+    reference::<abstractions::publish_subscribe::Cluster>(
+        "pubsub",
+        "no_unwanted_notice",
+        publish_subscribe::check,
+    )
+    .assuming(publish_subscribe::is_well_formed),
+    reference::<abstractions::saga::Cluster>("saga", "all_or_nothing", saga::check)
+        .assuming(saga::is_well_formed),
+];
+
+fn reference_for(properties: &[About]) -> &'static Reference {
+    let has = |marker| {
+        properties
+            .iter()
+            .any(|about| about.name == marker || about.number == marker)
+    };
+    let found = REFERENCES.iter().find(|reference| has(reference.marker));
+    found.unwrap_or_else(|| panic!("no reference checks for the port with {properties:?}"))
+}
+
+/// Returns the port, name and definition of a property. All ports share `quiescent`.
+fn key(reference: &Reference, about: &About) -> [&'static str; 3] {
+    let port = if about.name == "quiescent" {
+        "any"
+    } else {
+        reference.port
+    };
+    [port, about.name, about.meaning]
+}
+
+/// A history to check, with the scenario that produced it.
+struct Case<'c> {
+    scenario: &'c Scenario,
+    reference: &'static Reference,
+    end: End,
+}
+
+impl Case<'_> {
+    fn is_well_formed(&self, facts: &[Seen]) -> bool {
+        (self.reference.is_well_formed)(&History::new(
+            facts,
+            &self.scenario.overlay,
+            &self.end,
+            Span::ZERO,
+        ))
+    }
+    fn offline(&self, facts: &[Seen], about: &About, within: Span) -> Verdict {
+        let history = History::new(facts, &self.scenario.overlay, &self.end, within);
+        match about.name {
+            "quiescent" => history.quiescent(),
+            name => (self.reference.check)(&history, about).unwrap_or_else(|| {
+                panic!("{}: `{name}` has no reference check", self.reference.port)
+            }),
+        }
+    }
+
+    /// Returns `None` if the checker panics.
+    fn online(&self, facts: &[Seen], about: &About, within: Span) -> Option<Finding> {
+        let watched = Watched {
+            properties: vec![Asked {
+                name: about.name.to_owned(),
+                within,
+                whom: Whom::All,
+            }],
+            metrics: Vec::new(),
+            levels: false,
+            memory: false,
+            overlay: self.scenario.overlay.clone(),
+            period: None,
+        };
+        let check = || {
+            self.scenario
+                .protocol
+                .judge(&watched, facts, &self.end)
+                .remove(0)
+                .finding
+        };
+        catch_unwind(AssertUnwindSafe(check)).ok()
+    }
+
+    /// Returns the reference verdict and the online verdict.
+    fn verdicts(&self, facts: &[Seen], about: &About, within: Span) -> (Verdict, Option<Verdict>) {
+        let offline = self.offline(facts, about, within);
+        if offline == Verdict::Excluded {
+            return (offline, Some(offline));
+        }
+        let online = self
+            .online(facts, about, within)
+            .map(|finding| match finding {
+                Finding::Violated(_) => Verdict::Violated,
+                Finding::Pending(_) => Verdict::Pending,
+                Finding::Held(_) | Finding::NotExercised | Finding::Measured(_) => Verdict::Holds,
+            });
+        (offline, online)
+    }
+
+    /// Shrinks a history on which the verdicts differ, and formats it.
+    fn report(&self, mut diff: Diff, about: &About, within: Span) -> String {
+        let verdicts = |diff: &Diff| {
+            [Side::Original, Side::Mutant]
+                .map(|side| self.verdicts(&diff.facts(side), about, within))
+        };
+        let expected = verdicts(&diff);
+        for index in (0..diff.0.len()).rev().cycle().take(3 * diff.0.len()) {
+            if diff.0.get(index).is_some_and(|(side, seen)| {
+                *side == Side::Both && mutation::is_removable(&seen.fact)
+            }) {
+                let removed = diff.0.remove(index);
+                let is_well_formed = [Side::Original, Side::Mutant]
+                    .iter()
+                    .all(|side| self.is_well_formed(&diff.facts(*side)));
+                if !is_well_formed || verdicts(&diff) != expected {
+                    diff.0.insert(index, removed);
+                }
+            }
+        }
+        let End {
+            at, quiet_since, ..
+        } = self.end;
+        let mut report = format!(
+            "{}, seed {}, within {within:?}, ends at {at}, idle since {quiet_since:?}\n  online: {:?}\n",
+            self.scenario.name,
+            self.scenario.seed,
+            self.online(&diff.facts(Side::Mutant), about, within),
+        );
+        for (side, seen) in &diff.0 {
+            let fact = (self.reference.format)(&seen.fact).expect("the fact is valid");
+            writeln!(report, "  {} {} {fact}", side.sign(), seen.moment.at)
+                .expect("a string can grow");
+        }
+        report
+    }
+}
+
+/// The results of all comparisons so far.
+#[derive(Default)]
+struct Comparison {
+    histories: u64,
+    mutations: u64,
+    /// The names of the state invariants, which do not observe a port.
+    invariants: BTreeSet<&'static str>,
+    /// How often both checkers reached each verdict, by property.
+    agreements: BTreeMap<[&'static str; 3], BTreeMap<Verdict, u64>>,
+    /// The number of disagreements and the first example, by property and pair of verdicts.
+    disagreements: BTreeMap<String, (u64, String)>,
+}
+
+impl Comparison {
+    /// Records a run, and compares the checkers on its history and on `mutations` mutations of it.
+    fn add_run(&mut self, mut scenario: Scenario, mutations: u32) {
+        // The mutations of one run do not depend on the other scenarios in the library.
+        let seed = scenario.name.bytes().fold(scenario.seed, |seed, byte| {
+            seed.rotate_left(7) ^ u64::from(byte)
+        });
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        scenario.stop.events = scenario.stop.events.min(MAX_EVENTS);
+        let (mut facts, mut end) = record_history(&scenario);
+        if facts.len() > MAX_FACTS {
+            truncate(&mut facts, &mut end);
+        }
+        // The initial period of instability is reported along with the first fact, so an empty history lacks it.
+        if facts.is_empty() {
+            return;
+        }
+        let mut properties = scenario.protocol.properties();
+        properties.retain(|about| !scenario.protocol.invariants().contains(&about.name));
+        let case = Case {
+            scenario: &scenario,
+            reference: reference_for(&properties),
+            end,
+        };
+        assert!(
+            case.is_well_formed(&facts),
+            "{}, seed {}: ill-formed history",
+            scenario.name,
+            scenario.seed
+        );
+        self.histories += 1;
+        let original = Diff::unchanged(&facts);
+        self.compare(&case, &original, &properties, rng);
+        for _ in 0..mutations {
+            let last = case.end.quiet_since.unwrap_or(case.end.at);
+            let is_valid = |fact: &SeenFact| (case.reference.format)(fact).is_some();
+            let faulty = (below(4, rng) == 0)
+                .then(|| original.with_fault(scenario.nodes, rng))
+                .flatten();
+            let base = faulty.as_ref().unwrap_or(&original);
+            if let Some(diff) = base.mutate(scenario.nodes, last, &is_valid, rng)
+                && case.is_well_formed(&diff.facts(Side::Mutant))
+            {
+                self.mutations += 1;
+                self.compare(&case, &diff, &properties, rng);
+            }
+        }
+    }
+
+    fn compare(&mut self, case: &Case, diff: &Diff, properties: &[About], rng: &mut ChaCha8Rng) {
+        let facts = diff.facts(Side::Mutant);
+        // The distance between two facts puts deadlines exactly on the boundary. The longest bound never expires.
+        let mut time = || {
+            facts
+                .get(below(facts.len().max(1), rng))
+                .map_or(0, |seen| seen.moment.at.as_nanos())
+        };
+        let mut bounds = vec![
+            Span::from_nanos(time().abs_diff(time())),
+            Span::from_nanos(time() / 4),
+            Span::from_secs(1_000_000),
+        ];
+        bounds.remove(below(bounds.len(), rng));
+        for about in properties {
+            let bounds = if about.kind == Kind::Safety {
+                &[Span::ZERO]
+            } else {
+                &bounds[..]
+            };
+            for within in bounds {
+                let (offline, online) = case.verdicts(&facts, about, *within);
+                let key = key(case.reference, about);
+                let counts = self.agreements.entry(key).or_default();
+                if Some(offline) == online {
+                    *counts.entry(offline).or_default() += 1;
+                } else {
+                    let class = format!(
+                        "{} {}: reference {offline:?}, online {online:?}",
+                        key[0], key[1]
+                    );
+                    let example = || (0, case.report(diff.clone(), about, *within));
+                    self.disagreements.entry(class).or_insert_with(example).0 += 1;
+                }
+            }
+        }
+    }
+
+    /// Asserts that the checkers agree, and that the comparison exercised every property of the registry.
+    fn assert_complete(&self) {
+        let mut problems = String::new();
+        for (class, (count, example)) in &self.disagreements {
+            writeln!(problems, "{class} ({count} times)\n  {example}").expect("a string can grow");
+        }
+        let mut required = BTreeSet::new();
+        for entry in shipped().entries() {
+            let properties = entry.properties();
+            let reference = reference_for(&properties);
+            let observed = properties
+                .iter()
+                .filter(|about| !self.invariants.contains(about.name));
+            required.extend(observed.map(|about| key(reference, about)));
+        }
+        for key in required {
+            let counts = self.agreements.get(&key).cloned().unwrap_or_default();
+            let excluded = counts.get(&Verdict::Excluded).copied().unwrap_or(0);
+            if !counts.contains_key(&Verdict::Holds)
+                || !counts.contains_key(&Verdict::Violated)
+                || 3 * excluded > counts.values().sum()
+            {
+                writeln!(problems, "{key:?} is not exercised enough: {counts:?}")
+                    .expect("a string can grow");
+            }
+        }
+        let total = |verdict| {
+            self.agreements
+                .values()
+                .filter_map(|counts| counts.get(&verdict))
+                .sum::<u64>()
+        };
+        let totals = [
+            Verdict::Holds,
+            Verdict::Pending,
+            Verdict::Violated,
+            Verdict::Excluded,
+        ]
+        .map(|verdict| (verdict, total(verdict)));
+        #[expect(clippy::print_stderr, reason = "shown with --nocapture")]
+        {
+            eprintln!(
+                "{} histories, {} mutations, verdicts: {totals:?}",
+                self.histories, self.mutations
+            );
+        }
+        assert!(problems.is_empty(), "{problems}");
+    }
+}
+
+/// Cuts a history off at [`MAX_FACTS`], as if the run had exhausted its event budget there.
+fn truncate(facts: &mut Vec<Seen>, end: &mut End) {
+    facts.truncate(MAX_FACTS);
+    // The facts that describe one fault belong together.
+    while facts
+        .pop_if(|seen| !matches!(seen.fact, SeenFact::Requested(..) | SeenFact::Indicated(..)))
+        .is_some()
+    {}
+    let mut disruptions = Disruptions::new();
+    for seen in facts.iter() {
+        if let SeenFact::Disrupted(until) = seen.fact {
+            disruptions.add(seen.moment.at, until);
+        }
+    }
+    let at = facts.last().map(|seen| seen.moment.at).unwrap_or_default();
+    *end = End {
+        at,
+        complete: false,
+        quiet_since: None,
+        within: end.within,
+        disruptions,
+    };
+}
+
+/// Reads the scenario of a file and its variants, except those with more than [`MAX_NODES`].
+fn small_scenarios(sources: &mut Sources, path: &Path) -> Vec<Scenario> {
+    let file = sources.add(
+        path.display().to_string(),
+        fs::read_to_string(path).expect("the file is readable"),
+    );
+    let plain = read(sources, file, &Overrides::default(), shipped().entries());
+    let mut readings = Vec::new();
+    if plain
+        .scenario
+        .as_ref()
+        .is_some_and(|scenario| scenario.nodes <= MAX_NODES)
+    {
+        for variant in &plain.variants {
+            let variant = Some(sources.add("variant", variant.name.as_str()));
+            let overrides = Overrides {
+                variant,
+                ..Overrides::default()
+            };
+            readings.push(read(sources, file, &overrides, shipped().entries()));
+        }
+    }
+    let scenarios = readings.into_iter().chain([plain]).map(|reading| {
+        reading
+            .scenario
+            .unwrap_or_else(|| panic!("{path:?}: {:?}", reading.problems))
+    });
+    scenarios
+        .filter(|scenario| scenario.nodes <= MAX_NODES)
+        .collect()
+}
+
+/// Compares the checkers on all small scenarios. `seeds` returns the number of further runs with random faults.
+fn compare_checkers(mutations: u32, seeds: fn(&Scenario) -> u64) {
+    let mut comparison = Comparison::default();
+    let extra = Path::new(env!("CARGO_MANIFEST_DIR")).join("suite/reference/extra.ron");
+    for path in files().iter().chain([&extra]) {
+        let mut sources = Sources::new();
+        for scenario in small_scenarios(&mut sources, path) {
+            comparison.invariants.extend(scenario.protocol.invariants());
+            let chaos = Chaos::of(&scenario, &FaultFamily::ALL.map(|(_, family)| family), None);
+            let surroundings = Surroundings {
+                sources: &sources,
+                path: path.to_str().expect("the path is UTF-8"),
+                registry: shipped().entries(),
+            };
+            let hunt = Hunt {
+                surroundings,
+                scenario: &scenario,
+                chaos: Some(&chaos),
+                asked: &[],
+            };
+            for faulty in (1..=seeds(&scenario)).filter_map(|seed| hunt.scenario(seed)) {
+                comparison.add_run(faulty, mutations);
+            }
+            // Some violations occur only in mutations of the extra scenarios.
+            let factor = if *path == extra { 30 } else { 1 };
+            comparison.add_run(scenario, factor * mutations);
+        }
+    }
+    comparison.assert_complete();
+}
+
+#[test]
+fn online_checkers_agree_with_the_reference() {
+    compare_checkers(3, |scenario| 2 * u64::from(scenario.chaos().is_some()));
+}
+
+#[test]
+#[ignore = "release suite: random faults in every scenario, and many more mutations"]
+fn online_checkers_agree_with_the_reference_on_many_histories() {
+    compare_checkers(
+        30,
+        |scenario| if scenario.chaos().is_some() { 20 } else { 1 },
+    );
+}

@@ -1,0 +1,132 @@
+//! Publish and subscribe.
+
+use abstractions::publish_subscribe::{Cluster, Demand, Notice, Pattern};
+use sim_core::kernel::either::{Either, Never};
+use sim_core::kernel::port::{Ind, Req};
+use sim_core::kernel::property::About;
+
+use super::history::{Verdict::*, *};
+
+fn client_side<T: Clone>(value: &Either<T, Never>) -> Option<T> {
+    let Either::Left(value) = value.clone();
+    Some(value)
+}
+
+/// An event is published once, by its producer, before anything else happens to it.
+pub fn is_well_formed(h: &History) -> bool {
+    let notices = select(&h.indications::<Ind<Cluster>>(), client_side);
+    notices.iter().all(|e| {
+        let is_published = |event| {
+            before(&notices, e.index)
+                .iter()
+                .any(|p| matches!(p.value, Notice::Published { id, .. } if id == event))
+        };
+        match e.value {
+            Notice::Published { id, .. } => id.producer.node == e.node && !is_published(id),
+            Notice::Accepted(id)
+            | Notice::Refused(id)
+            | Notice::Notified { id, .. }
+            | Notice::Missed { id, .. } => is_published(id),
+            _ => true,
+        }
+    })
+}
+
+pub fn check(h: &History, about: &About) -> Option<Verdict> {
+    let requests = select(&h.requests::<Req<Cluster>>(), client_side);
+    let notices = select(&h.indications::<Ind<Cluster>>(), client_side);
+    let notifications = select(&notices, |notice| match notice {
+        Notice::Notified { id, topic } => Some((*id, topic)),
+        _ => None,
+    });
+    let unsubscribes = select(&requests, |request| match request {
+        Demand::Unsubscribe(pattern) => Some(pattern),
+        _ => None,
+    });
+    // A confirmation is stale if it arrives while a request to unsubscribe is unanswered.
+    let is_stale = |s: Point, pattern: &Pattern| {
+        let is_own = |p: Point| p.node == s.node && p < s && h.same_incarnation(p, s.index);
+        let asked = points(&unsubscribes, |u| is_own(u.point) && u.value == pattern);
+        let answered = points(&notices, |e| {
+            is_own(e.point) && matches!(&e.value, Notice::Unsubscribed(other) if other == pattern)
+        });
+        asked
+            .iter()
+            .any(|u| response(*u, &asked, &answered).is_none())
+    };
+    let is_subscribed = |node, topic, index| {
+        before(&notices, index)
+            .iter()
+            .filter(|s| s.node == node)
+            .any(|s| {
+                let Notice::Subscribed(pattern) = &s.value else {
+                    return false;
+                };
+                let mut later = before(&unsubscribes, index)
+                    .iter()
+                    .filter(|u| u.node == node && u.index > s.index);
+                pattern.matches(topic)
+                    && !is_stale(s.point, pattern)
+                    && !later.any(|u| u.value == pattern)
+            })
+    };
+    Some(match about.name {
+        "every_subscriber_notified" | "every_miss_told" => all(&notices, |event| {
+            let Notice::Published { id, topic } = &event.value else {
+                return Holds;
+            };
+            let may_miss = about.name == "every_miss_told";
+            all(
+                h.nodes()
+                    .into_iter()
+                    .filter(|node| is_subscribed(*node, topic, event.index)),
+                |node| {
+                    let done = first(&notices, |e| match &e.value {
+                        Notice::Notified { id: other, .. } => e.node == node && other == id,
+                        Notice::Missed {
+                            id: other,
+                            node: missed,
+                        } => may_miss && (other, *missed) == (id, node),
+                        _ => false,
+                    });
+                    let until = done.map_or(END, |done| done.index);
+                    let reported = |notice| first(before(&notices, until), |e| e.value == notice);
+                    let accepted =
+                        reported(Notice::Accepted(*id)).map_or(until, |accepted| accepted.index);
+                    let is_waived = reported(Notice::Refused(*id)).is_some()
+                        || !h.same_incarnation(event.point, accepted)
+                        || h.is_byzantine(event.node, accepted)
+                        || h.is_byzantine(node, until)
+                        || before(&unsubscribes, until).iter().any(|u| {
+                            u.node == node
+                                && u.index > event.index
+                                && !is_subscribed(node, topic, u.index + 1)
+                        });
+                    let applies = h.is_correct(if may_miss { event.node } else { node }, END);
+                    if is_waived {
+                        Holds
+                    } else {
+                        h.eventually_if(applies, event.at, done)
+                    }
+                },
+            )
+        }),
+        "no_duplicate_notice" => always(&notifications, |n| {
+            h.is_recovering(n.point)
+                || before(&notifications, n.index)
+                    .iter()
+                    .all(|e| e.node != n.node || e.value.0 != n.value.0)
+        }),
+        "no_unwanted_notice" => always(&notifications, |n| {
+            before(&requests, n.index)
+                .iter()
+                .filter(|r| r.node == n.node)
+                .any(|r| match &r.value {
+                    Demand::Subscribe(pattern) => pattern.matches(n.value.1),
+                    Demand::Watch(watch) => watch.pattern.matches(n.value.1),
+                    _ => false,
+                })
+        }),
+        _ => return None,
+    })
+}

@@ -1,0 +1,75 @@
+//! Replicated logs (Ongaro and Ousterhout 2014).
+
+use abstractions::replicated_log::{Demand, Notice};
+use sim_core::kernel::property::About;
+use sim_core::kernel::text::Text;
+
+use super::history::*;
+
+pub fn check(h: &History, about: &About) -> Option<Verdict> {
+    let notices = h.indications::<Notice<Text>>();
+    // The log index that a node has reached, with the command unless it came in a snapshot.
+    let progress = select(&notices, |notice| match notice {
+        Notice::Committed { index, command } => Some((*index, Some(command))),
+        Notice::Restored { index, .. } => Some((*index, None)),
+        _ => None,
+    });
+    let commits = select(&progress, |(index, command)| Some((*index, (*command)?)));
+    let reached_before = |p: Point| {
+        let earlier = before(&progress, p.index)
+            .iter()
+            .filter(|e| e.node == p.node && h.same_incarnation(p, e.index));
+        earlier.map(|e| e.value.0).max()
+    };
+    Some(match about.name {
+        "log_agreement" => always(&commits, |c| {
+            let skipped = reached_before(c.point).unwrap_or(0) + 1..c.value.0;
+            commits.iter().all(|e| {
+                !skipped.contains(&e.value.0) && (e.value.0 != c.value.0 || e.value.1 == c.value.1)
+            })
+        }),
+        "log_order" => always(&progress, |p| Some(p.value.0) > reached_before(p.point)),
+        "single_leader" => {
+            let leaders = select(&notices, |notice| match notice {
+                Notice::Leader { term, leader } => Some((*term, (*leader)?)),
+                _ => None,
+            });
+            always(&leaders, |a| {
+                leaders
+                    .iter()
+                    .all(|b| a.value.0 != b.value.0 || a.value.1 == b.value.1)
+            })
+        }
+        "no_lost_command" => {
+            let requests = h.requests::<Demand<Text>>();
+            let appends = select(&requests, |request| match request {
+                Demand::Append(command) => Some(command),
+                _ => None,
+            });
+            // Each log entry answers the oldest request for its command that is still waiting.
+            let mut responses: Vec<Option<Point>> = vec![None; appends.len()];
+            for c in commits
+                .iter()
+                .filter(|c| before(&commits, c.index).iter().all(|e| e.value != c.value))
+            {
+                let waiting =
+                    before(&appends, c.index)
+                        .iter()
+                        .zip(&mut responses)
+                        .find(|(a, response)| {
+                            a.value == c.value.1
+                                && response.is_none()
+                                && h.same_incarnation(a.point, c.index)
+                                && h.is_correct(a.node, c.index)
+                        });
+                if let Some((_, response)) = waiting {
+                    *response = Some(c.point);
+                }
+            }
+            all(appends.iter().zip(responses), |(a, response)| {
+                h.eventually_answered(a.point, response)
+            })
+        }
+        _ => return None,
+    })
+}

@@ -1,0 +1,269 @@
+//! Remote procedure calls.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use abstractions::rpc::{EffectNumber, Executed, Key, Outcome, Progress, Rpc, Service};
+use scenarios::Services;
+use scenarios::run::SeenFact;
+use sim_core::kernel::either::Either;
+use sim_core::kernel::port::{Ind, Req};
+use sim_core::kernel::property::About;
+use sim_core::kernel::time::{LocalTime, Span};
+
+use super::history::*;
+use super::linearizability;
+
+pub type Port = Rpc<Services>;
+type Request = <Services as Service>::Request;
+type Reply = <Services as Service>::Reply;
+type Execution<'e> = Event<&'e Executed<Request, Reply>>;
+
+/// A call as its client saw it.
+struct Call<'c> {
+    key: Key,
+    request: &'c Request,
+    deadline: Option<Span>,
+    begin: Point,
+    end: Option<Point>,
+    outcome: Option<&'c Outcome<Reply>>,
+}
+
+/// A call begins once, at its client, before anything else happens to it. It ends at most once, in the same incarnation.
+pub fn is_well_formed(h: &History) -> bool {
+    let events = h.untrusted_indications::<Ind<Port>>();
+    let begins = select(&events, |event| match event {
+        Either::Left(Progress::Begun { key, request, .. }) => Some((*key, request)),
+        _ => None,
+    });
+    events.iter().all(|e| {
+        let begin = |key: Key| before(&begins, e.index).iter().find(|begin| begin.value.0 == key);
+        match &e.value {
+            Either::Left(Progress::Begun { key, .. }) => key.client == e.node && begin(*key).is_none(),
+            Either::Left(Progress::Ended { key, .. }) => {
+                let is_end = |other: &Event<Ind<Port>>| matches!(other.value, Either::Left(Progress::Ended { key: ended, .. }) if ended == *key);
+                first(&events, is_end) == Some(e.point) && begin(*key).is_some_and(|begin| begin.node == e.node && h.same_incarnation(begin.point, e.index))
+            }
+            Either::Right(Executed { key, request, .. }) => {
+                h.is_byzantine(key.client, e.index) || begin(Key { part: 0, ..*key }).is_some_and(|begin| Services::reads(begin.value.1) == Services::reads(request))
+            }
+        }
+    })
+}
+
+/// Returns the executions that are not repetitions, and whether a server gave one effect number to two effects.
+fn without_repetitions<'e>(
+    h: &History,
+    executions: &[Execution<'e>],
+) -> (Vec<Execution<'e>>, bool) {
+    let (mut original, mut is_rewound): (Vec<Execution>, _) = (Vec::new(), false);
+    // The calls whose effects make up the shared state.
+    let mut shared = BTreeMap::new();
+    for x in executions {
+        match x.value.effect {
+            Some(EffectNumber::Own(number)) => {
+                let mut own = original
+                    .iter()
+                    .filter(|y| y.node == x.node)
+                    .map(|y| y.value.effect);
+                let last = own
+                    .rfind(|effect| matches!(effect, Some(EffectNumber::Own(_))))
+                    .flatten();
+                let is_old = Some(EffectNumber::Own(number)) <= last;
+                if is_old && h.is_recovering(x.point) {
+                    continue;
+                }
+                is_rewound |= is_old;
+            }
+            Some(EffectNumber::Shared(number)) => match shared.insert(number, x.value.key) {
+                Some(key) if key == x.value.key => continue,
+                Some(_) => {
+                    is_rewound = true;
+                    shared.retain(|other, _| *other <= number);
+                }
+                None => (),
+            },
+            None => (),
+        }
+        original.push(x.clone());
+    }
+    (original, is_rewound)
+}
+
+pub fn check(h: &History, about: &About) -> Option<Verdict> {
+    let events = h.untrusted_indications::<Ind<Port>>();
+    let is_trusted = |p: Point| !h.is_byzantine(p.node, p.index);
+    let mut ends = select(&events, |event| match event {
+        Either::Left(Progress::Ended { key, outcome, .. }) => Some((*key, outcome)),
+        _ => None,
+    });
+    ends.retain(|e| is_trusted(e.point));
+    let calls: Vec<Call> = events
+        .iter()
+        .filter_map(|e| match &e.value {
+            Either::Left(Progress::Begun {
+                key,
+                request,
+                deadline,
+            }) if is_trusted(e.point) => {
+                let end = ends
+                    .iter()
+                    .find(|end| end.value.0 == *key && end.index > e.index);
+                Some(Call {
+                    key: *key,
+                    request,
+                    deadline: *deadline,
+                    begin: e.point,
+                    end: end.map(|end| end.point),
+                    outcome: end.map(|end| end.value.1),
+                })
+            }
+            _ => None,
+        })
+        .collect();
+    let claimed = select(&events, |event| match event {
+        Either::Right(execution) => Some(execution),
+        Either::Left(_) => None,
+    });
+    let executions: Vec<Execution> = claimed
+        .iter()
+        .filter(|x| is_trusted(x.point))
+        .cloned()
+        .collect();
+    let (original, is_rewound) = without_repetitions(h, &executions);
+    let at_most_once = || {
+        let effects = select(&original, |x| {
+            (x.effect.is_some()
+                && !Services::reads(&x.request)
+                && Services::took_effect(&x.request, &x.reply))
+            .then_some(x.key)
+        });
+        always(&effects, |x| {
+            before(&effects, x.index).iter().all(|y| y.value != x.value)
+        })
+    };
+    Some(match about.name {
+        "at_most_once_effect" => at_most_once(),
+        "exactly_once_effect" if is_rewound => Verdict::Violated,
+        "exactly_once_effect" => at_most_once().max(all(
+            calls.iter().filter(|c| !Services::reads(c.request)),
+            |c| {
+                let effect = first(&claimed, |x| {
+                    x.value.key == c.key && x.value.effect.is_some()
+                });
+                let until = effect.map_or(END, |effect| effect.index);
+                let has_succeeded = matches!(c.outcome, Some(Outcome::Success(_)))
+                    && c.end.is_some_and(|end| end.index < until);
+                match has_succeeded && !h.is_byzantine(c.begin.node, until) {
+                    true => h.eventually(c.begin.at, effect),
+                    false => h.eventually_answered(c.begin, effect),
+                }
+            },
+        )),
+        "no_lost_call" => all(&calls, |c| {
+            h.eventually_answered(c.begin, first(&claimed, |x| x.value.key == c.key))
+        }),
+        "every_call_answered" => {
+            let requests = h.requests::<Req<Port>>();
+            let all_begin = all(&requests, |r| {
+                let is_own = |p: Point| p.node == r.node && h.same_incarnation(p, r.index);
+                let identical = points(&requests, |other| {
+                    is_own(other.point) && other.value == r.value
+                });
+                let begins = calls.iter().filter(|c| {
+                    is_own(c.begin)
+                        && matches!(&r.value, Either::Left(call) if call.0 == *c.request)
+                });
+                let begins: Vec<Point> = begins.map(|c| c.begin).collect();
+                h.eventually_answered(r.point, response(r.point, &identical, &begins))
+            });
+            all_begin.max(all(&calls, |c| h.eventually_answered(c.begin, c.end)))
+        }
+        "honest_outcome" => always(&ends, |end| match end.value {
+            (key, Outcome::Success(reply)) => before(&claimed, end.index)
+                .iter()
+                .any(|x| x.value.key == key && x.value.reply == *reply),
+            (key, Outcome::Refused | Outcome::Failed(_)) => {
+                executions.iter().all(|x| x.value.key != key)
+            }
+            _ => true,
+        }),
+        "deadline_respected" => always(&calls, |c| {
+            let Some(due) = c.deadline.map(|deadline| c.begin.at.after(deadline)) else {
+                return true;
+            };
+            let lapses = [SeenFact::Crashed, SeenFact::Failed]
+                .map(|kind| h.next(kind, c.begin.node, c.begin.index));
+            match lapses.into_iter().chain([c.end]).flatten().min() {
+                Some(over) => over.at <= due,
+                None => !h.covers(due) && h.end.quiet_since.is_none(),
+            }
+        }),
+        "single_writer" => {
+            let writes = select(&original, |x| {
+                let token = Services::token(&x.request)
+                    .filter(|_| Services::took_effect(&x.request, &x.reply))?;
+                Some((Services::object(&x.request), token))
+            });
+
+            always(&writes, |w| {
+                before(&writes, w.index)
+                    .iter()
+                    .all(|e| e.node != w.node || e.value.0 != w.value.0 || e.value.1 <= w.value.1)
+            })
+        }
+        "linearizability" => {
+            // A Byzantine client may have made any call that a server executes for it.
+            let is_known = |key| calls.iter().any(|c| c.key == key && c.end.is_none());
+            let forged = claimed
+                .iter()
+                .filter(|x| h.is_byzantine(x.value.key.client, x.index) && !is_known(x.value.key));
+            let forged: Vec<Call> = forged
+                .map(|x| Call {
+                    key: x.value.key,
+                    request: &x.value.request,
+                    deadline: None,
+                    begin: x.point,
+                    end: None,
+                    outcome: None,
+                })
+                .collect();
+            let on = |object| {
+                calls
+                    .iter()
+                    .chain(&forged)
+                    .filter(|c| Services::object(c.request) == object)
+                    .collect()
+            };
+            let objects: BTreeSet<u64> =
+                calls.iter().map(|c| Services::object(c.request)).collect();
+            all(objects, |object| linearizable(on(object)))
+        }
+        _ => return None,
+    })
+}
+
+fn linearizable(mut calls: Vec<&Call>) -> Verdict {
+    calls.retain(|c| {
+        !Services::is_timed(c.request)
+            && !matches!(c.outcome, Some(Outcome::Refused | Outcome::Failed(_)))
+    });
+    // A read without a response constrains nothing.
+    calls.retain(|c| !Services::reads(c.request) || matches!(c.outcome, Some(Outcome::Success(_))));
+    let interval = |c: &&Call| match (c.outcome, c.end) {
+        (Some(Outcome::Success(_)), Some(end)) => (c.begin.index, end.index),
+        _ => (c.begin.index, END),
+    };
+    let intervals: Vec<_> = calls.iter().map(interval).collect();
+    linearizability::check(
+        &intervals,
+        <Services as Service>::State::default(),
+        &|state, op| {
+            let mut state = state.clone();
+            let reply = Services::apply(&mut state, calls[op].request, LocalTime::default());
+            match calls[op].outcome {
+                Some(Outcome::Success(returned)) if *returned != reply => None,
+                _ => Some(state),
+            }
+        },
+    )
+}
