@@ -8,7 +8,12 @@ use scenarios::format::{Cost, Fields, Form, Mark, Resilience, one_of};
 pub fn over(args: &mut Fields<'_>, default: MulticastKind) -> MulticastKind {
     use MulticastKind::{BestEffort, Eager, MajorityAck};
     let over = one_of([BestEffort, Eager, MajorityAck]).or(default);
-    args.field("over", over.vary(&["Eager"]), "the multicast below")
+    let stronger: &[&str] = if default == BestEffort {
+        &["Eager"]
+    } else {
+        &[]
+    };
+    args.field("over", over.vary(stronger), "the multicast below")
 }
 
 /// How many faulty processes it bears: the only one that needs a majority says so.

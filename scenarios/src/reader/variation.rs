@@ -49,7 +49,7 @@ impl<F: Form> Form for Varied<F> {
 
     fn notation(&self) -> Notation {
         Notation {
-            variation: Some(self.variation),
+            variation: Some(self.variation).filter(|it| !it.values.is_empty()),
             ..self.form.notation()
         }
     }
