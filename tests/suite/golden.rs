@@ -1,7 +1,6 @@
-//! Golden traces of every shipped scenario and variant: nothing changes unnoticed.
+//! Golden files: a table with the fingerprint of every library scenario, and one trace per protocol.
 //!
-//! A snapshot holds the figures, the fingerprint and the trace. Tests run with debug assertions, beside other tests;
-//! `.ci/release` runs the library in release too, alone, and looks for each fingerprint in the snapshots: they hold for both.
+//! `.ci/release` checks the same fingerprints against a release build.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -10,6 +9,7 @@ use std::thread;
 
 use scenarios::testing::{Tested, is_large, runs};
 use shipped::shipped;
+use sim_core::trace::fingerprint_text;
 
 pub fn library() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios")
@@ -78,17 +78,40 @@ pub fn all_files() -> Vec<PathBuf> {
     found
 }
 
+/// One line per run: a changed fingerprint means that some event of that run changed.
 #[test]
-fn scenario_library() {
-    insta::glob!("../../scenarios", "**/*.ron", |path| {
-        if is_large(shipped(), path) {
-            return;
-        }
-        for run in &runs_by_file()[path] {
-            insta::with_settings!({ description => run.scenario().about.clone(), omit_expression => true, snapshot_path => "golden" }, {
-                insta::assert_snapshot!(run.title().replace('/', "."), run.snapshot());
-            });
-        }
+fn fingerprints() {
+    let mut table = format!("{:56} {:>8}  fingerprint\n", "scenario", "events");
+    for tested in library_runs() {
+        let (title, run) = (tested.title(), tested.run());
+        let fingerprint = fingerprint_text(run.fingerprint);
+        table += &format!("{title:56} {:8}  {fingerprint}\n", run.metrics.events);
+    }
+    assert_golden("fingerprints", &table);
+}
+
+/// The shortest nontrivial trace of each protocol, preferably of a scenario that is not a variant.
+#[test]
+fn one_trace_per_protocol() {
+    for entry in shipped().entries() {
+        let protocol = entry.about().name;
+        let is_candidate = |tested: &&Tested| {
+            tested.scenario().protocol_text.split('(').next() == Some(protocol)
+                && tested.run().trace.is_some()
+        };
+        let shortest = library_runs().filter(is_candidate).min_by_key(|tested| {
+            let metrics = &tested.run().metrics;
+            let is_readable = metrics.counters.received >= 4 && metrics.events <= 400;
+            (!is_readable, tested.title().contains('/'), metrics.events)
+        });
+        let shortest = shortest.unwrap_or_else(|| panic!("no scenario uses {protocol}"));
+        assert_golden(protocol, &shortest.snapshot());
+    }
+}
+
+fn assert_golden(name: &str, text: &str) {
+    insta::with_settings!({ omit_expression => true, snapshot_path => "golden", prepend_module_to_snapshot => false }, {
+        insta::assert_snapshot!(name, text);
     });
 }
 
