@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Instructions per delivered message of W2 and W3, counted by callgrind: the same on every machine of one architecture.
-# Two sizes, and the difference is divided, so that what happens once does not count. Needs valgrind.
+# Counts instructions per delivered message for W2 and W3 with Callgrind. Counts are the same on all machines of one architecture.
+# Runs each workload at two sizes and uses the difference, which cancels out one-time costs. Needs Valgrind.
 set -euo pipefail
 cd "$(dirname "$0")"
 cargo build --release --quiet
@@ -8,7 +8,7 @@ bench="${CARGO_TARGET_DIR:-target}/release/stormglass-bench"
 out=$(mktemp)
 trap 'rm -f "$out"' EXIT
 
-# Instructions of one run, and what it delivered.
+# Prints the instruction count and the number of deliveries of one run.
 count() {
   local delivered instructions
   delivered=$(valgrind --tool=callgrind --callgrind-out-file="$out" "$bench" child "$1" "$2" 2>/dev/null |
@@ -17,15 +17,15 @@ count() {
   echo "$instructions $delivered"
 }
 
-each() {
-  read -r less few < <(count "$1" "$3")
-  read -r more many < <(count "$1" "$4")
-  printf '%-3s %-11s %s\n' "$2" "$1" "$(((more - less) / (many - few)))"
+per_delivery() {
+  read -r small_instructions small_deliveries < <(count "$1" "$3")
+  read -r large_instructions large_deliveries < <(count "$1" "$4")
+  printf '%-3s %-11s %s\n' "$2" "$1" "$(((large_instructions - small_instructions) / (large_deliveries - small_deliveries)))"
 }
 
 hold() { echo "{\"Hold\":{\"nodes\":1000,\"in_flight\":1000,\"deliveries\":$1}}"; }
 eager() { echo "{\"Eager\":{\"nodes\":$1}}"; }
 for subject in stormglass bare-queue bare-wheel; do
-  each $subject W2 "$(hold 50000)" "$(hold 150000)"
-  each $subject W3 "$(eager 200)" "$(eager 400)"
+  per_delivery $subject W2 "$(hold 50000)" "$(hold 150000)"
+  per_delivery $subject W3 "$(eager 200)" "$(eager 400)"
 done

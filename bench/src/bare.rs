@@ -1,49 +1,51 @@
-//! The bare loops: a priority queue, time in u64 nanoseconds, a seeded generator, a fingerprint, and nothing else. No
-//! protocol, no layers, no network model, no counters, no faults. What is lost to them is what an interface costs.
+//! Bare event loops, the baselines of the benchmark.
+//!
+//! Each loop has only a priority queue, time in `u64` nanoseconds, a seeded generator and a fingerprint. It has no
+//! protocol layers, network model, counters or faults, so the difference from a simulator is that simulator's overhead.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use sim_core::sim::{Entry, Queue};
+use sim_core::sim::{EventQueue, QueueEntry};
 
-use crate::measure::{Sample, Told, measure};
+use crate::measure::{RunStats, Sample, measure};
 use crate::random::{Exponential, Random};
 use crate::wheel::Wheel;
 use crate::workload::Load;
 
-/// A priority queue of entries of 16 bytes. Equal times pop in the order in which they were pushed.
-pub trait Pending: Default {
-    fn push(&mut self, entry: Entry);
-    fn pop(&mut self) -> Option<Entry>;
+/// A stable priority queue of 16-byte entries. Entries with equal times pop in insertion order.
+pub trait PriorityQueue: Default {
+    fn push(&mut self, entry: QueueEntry);
+    fn pop(&mut self) -> Option<QueueEntry>;
     fn len(&self) -> usize;
 }
 
-/// The queue of Stormglass itself.
-impl Pending for Queue {
+/// The Stormglass event queue.
+impl PriorityQueue for EventQueue {
     #[inline]
-    fn push(&mut self, entry: Entry) {
-        Queue::push(self, entry);
+    fn push(&mut self, entry: QueueEntry) {
+        EventQueue::push(self, entry);
     }
 
     #[inline]
-    fn pop(&mut self) -> Option<Entry> {
-        Queue::pop(self)
+    fn pop(&mut self) -> Option<QueueEntry> {
+        EventQueue::pop(self)
     }
 
     fn len(&self) -> usize {
-        Queue::len(self)
+        EventQueue::len(self)
     }
 }
 
-/// The same design written a second time, in its simplest form: so the reference does not slow down with the engine.
-impl Pending for Wheel {
+/// A minimal, independent implementation of the same design. Regressions in the engine do not affect this baseline.
+impl PriorityQueue for Wheel {
     #[inline]
-    fn push(&mut self, entry: Entry) {
+    fn push(&mut self, entry: QueueEntry) {
         Wheel::push(self, entry);
     }
 
     #[inline]
-    fn pop(&mut self) -> Option<Entry> {
+    fn pop(&mut self) -> Option<QueueEntry> {
         Wheel::pop(self)
     }
 
@@ -52,24 +54,24 @@ impl Pending for Wheel {
     }
 }
 
-/// What the standard library has. A sequence number makes it stable.
+/// The standard library's binary heap, made stable by a sequence number.
 #[derive(Default)]
 pub struct Heap {
     heap: BinaryHeap<Reverse<(u64, u64, u32, u32)>>,
     pushed: u64,
 }
 
-impl Pending for Heap {
+impl PriorityQueue for Heap {
     #[inline]
-    fn push(&mut self, Entry { at, node, handle }: Entry) {
+    fn push(&mut self, QueueEntry { at, node, handle }: QueueEntry) {
         self.heap.push(Reverse((at, self.pushed, node, handle)));
         self.pushed += 1;
     }
 
     #[inline]
-    fn pop(&mut self) -> Option<Entry> {
+    fn pop(&mut self) -> Option<QueueEntry> {
         let Reverse((at, _, node, handle)) = self.heap.pop()?;
-        Some(Entry { at, node, handle })
+        Some(QueueEntry { at, node, handle })
     }
 
     fn len(&self) -> usize {
@@ -77,7 +79,7 @@ impl Pending for Heap {
     }
 }
 
-pub fn run<Q: Pending>(load: Load) -> Sample {
+pub fn run<Q: PriorityQueue>(load: Load) -> Sample {
     match load {
         Load::PingPong { deliveries } => measure(Q::default, |queue| ping_pong(queue, deliveries)),
         Load::Hold {
@@ -99,21 +101,21 @@ pub fn run<Q: Pending>(load: Load) -> Sample {
     }
 }
 
-/// A rolling fingerprint: a product of 128 bits a delivery, folded, as Stormglass does it.
+/// A rolling hash with one folded 128-bit multiplication per delivery, as in Stormglass.
 struct Fingerprint(u64);
 
 impl Fingerprint {
     #[inline]
-    fn fold(&mut self, Entry { at, node, handle }: Entry) {
+    fn fold(&mut self, QueueEntry { at, node, handle }: QueueEntry) {
         let word = at ^ (u64::from(node) << 32 | u64::from(handle)).rotate_left(24);
         let product = u128::from(self.0 ^ word) * 0x9e37_79b9_7f4a_7c15;
         self.0 = (product as u64 ^ (product >> 64) as u64).wrapping_add(0xd1b5_4a32_d192_ed03);
     }
 }
 
-fn ping_pong(mut queue: impl Pending, deliveries: u64) -> Told {
+fn ping_pong(mut queue: impl PriorityQueue, deliveries: u64) -> RunStats {
     let mut fingerprint = Fingerprint(1);
-    let first = Entry {
+    let first = QueueEntry {
         at: 1_000_000,
         node: 1,
         handle: 0,
@@ -125,26 +127,26 @@ fn ping_pong(mut queue: impl Pending, deliveries: u64) -> Told {
     {
         delivered += 1;
         fingerprint.fold(entry);
-        queue.push(Entry {
+        queue.push(QueueEntry {
             at: entry.at + 1_000_000,
             node: 1 - entry.node,
             handle: entry.handle + 1,
         });
     }
-    Told {
+    RunStats {
         deliveries: delivered,
         pending_max: 1,
         fingerprint: fingerprint.0,
     }
 }
 
-fn hold(mut queue: impl Pending, nodes: u32, in_flight: u32, deliveries: u64) -> Told {
+fn hold(mut queue: impl PriorityQueue, nodes: u32, in_flight: u32, deliveries: u64) -> RunStats {
     let (mut random, mut fingerprint) = (Random::new(1), Fingerprint(1));
-    let law = Exponential::new();
-    for place in 0..in_flight {
-        queue.push(Entry {
-            at: law.ns(&mut random),
-            node: random.other(place % nodes, nodes),
+    let latency = Exponential::new();
+    for index in 0..in_flight {
+        queue.push(QueueEntry {
+            at: latency.ns(&mut random),
+            node: random.other(index % nodes, nodes),
             handle: 0,
         });
     }
@@ -154,44 +156,44 @@ fn hold(mut queue: impl Pending, nodes: u32, in_flight: u32, deliveries: u64) ->
     {
         delivered += 1;
         fingerprint.fold(entry);
-        queue.push(Entry {
-            at: entry.at + law.ns(&mut random),
+        queue.push(QueueEntry {
+            at: entry.at + latency.ns(&mut random),
             node: random.other(entry.node, nodes),
             handle: entry.handle + 1,
         });
     }
-    Told {
+    RunStats {
         deliveries: delivered,
         pending_max: u64::from(in_flight),
         fingerprint: fingerprint.0,
     }
 }
 
-fn eager(mut queue: impl Pending, mut seen: Vec<bool>) -> Told {
-    let nodes = u32::try_from(seen.len()).expect("it was made from a u32");
+fn eager(mut queue: impl PriorityQueue, mut seen: Vec<bool>) -> RunStats {
+    let nodes = u32::try_from(seen.len()).expect("the node count fits in a u32");
     let (mut random, mut fingerprint) = (Random::new(1), Fingerprint(1));
     let (mut delivered, mut pending_max) = (0, 0);
     seen[0] = true;
-    cast(&mut queue, &mut random, nodes, 0, 0);
+    broadcast(&mut queue, &mut random, nodes, 0, 0);
     while let Some(entry) = queue.pop() {
         delivered += 1;
         fingerprint.fold(entry);
         if !std::mem::replace(&mut seen[entry.node as usize], true) {
-            cast(&mut queue, &mut random, nodes, entry.node, entry.at);
+            broadcast(&mut queue, &mut random, nodes, entry.node, entry.at);
             pending_max = pending_max.max(queue.len() as u64);
         }
     }
-    Told {
+    RunStats {
         deliveries: delivered,
         pending_max,
         fingerprint: fingerprint.0,
     }
 }
 
-/// To everybody else.
-fn cast(queue: &mut impl Pending, random: &mut Random, nodes: u32, from: u32, now: u64) {
+/// Sends a message to every other node.
+fn broadcast(queue: &mut impl PriorityQueue, random: &mut Random, nodes: u32, from: u32, now: u64) {
     for node in (0..from).chain(from + 1..nodes) {
-        queue.push(Entry {
+        queue.push(QueueEntry {
             at: now + random.uniform_ns(),
             node,
             handle: from,
@@ -199,31 +201,37 @@ fn cast(queue: &mut impl Pending, random: &mut Random, nodes: u32, from: u32, no
     }
 }
 
-fn gossip(mut queue: impl Pending, mut seen: Vec<bool>) -> Told {
-    let nodes = u32::try_from(seen.len()).expect("it was made from a u32");
+fn gossip(mut queue: impl PriorityQueue, mut seen: Vec<bool>) -> RunStats {
+    let nodes = u32::try_from(seen.len()).expect("the node count fits in a u32");
     let (mut random, mut fingerprint) = (Random::new(1), Fingerprint(1));
     let (mut delivered, mut pending_max) = (0, 0);
     seen[0] = true;
-    tell(&mut queue, &mut random, nodes, 0, 0);
+    push_rumor(&mut queue, &mut random, nodes, 0, 0);
     while let Some(entry) = queue.pop() {
         delivered += 1;
         fingerprint.fold(entry);
         if !std::mem::replace(&mut seen[entry.node as usize], true) {
-            tell(&mut queue, &mut random, nodes, entry.node, entry.at);
+            push_rumor(&mut queue, &mut random, nodes, entry.node, entry.at);
             pending_max = pending_max.max(queue.len() as u64);
         }
     }
-    Told {
+    RunStats {
         deliveries: delivered,
         pending_max,
         fingerprint: fingerprint.0,
     }
 }
 
-/// To three others.
-fn tell(queue: &mut impl Pending, random: &mut Random, nodes: u32, from: u32, now: u64) {
+/// Sends a message to three random other nodes.
+fn push_rumor(
+    queue: &mut impl PriorityQueue,
+    random: &mut Random,
+    nodes: u32,
+    from: u32,
+    now: u64,
+) {
     for node in random.three_others(from, nodes) {
-        queue.push(Entry {
+        queue.push(QueueEntry {
             at: now + random.uniform_ns(),
             node,
             handle: from,
@@ -231,13 +239,13 @@ fn tell(queue: &mut impl Pending, random: &mut Random, nodes: u32, from: u32, no
     }
 }
 
-/// Node 0 sends each command to all others, and counts their answers.
-fn log(mut queue: impl Pending, nodes: u32, commands: u32) -> Told {
+/// Simulates log replication: node 0 sends each command to all other nodes and counts their acknowledgments.
+fn log(mut queue: impl PriorityQueue, nodes: u32, commands: u32) -> RunStats {
     let (mut random, mut fingerprint) = (Random::new(1), Fingerprint(1));
     let (mut delivered, mut pending_max, mut committed) = (0, 0, 0);
-    let mut answers = vec![0; commands as usize];
-    // No node has this number: it is time for a command.
-    let command = |number: u32| Entry {
+    let mut acks = vec![0; commands as usize];
+    // The out-of-range node ID `nodes` marks the arrival of a new command.
+    let command = |number: u32| QueueEntry {
         at: u64::from(number) * 1_000_000,
         node: nodes,
         handle: number,
@@ -247,7 +255,7 @@ fn log(mut queue: impl Pending, nodes: u32, commands: u32) -> Told {
         if entry.node == nodes {
             for node in 1..nodes {
                 let at = entry.at + random.uniform_ns();
-                queue.push(Entry { at, node, ..entry });
+                queue.push(QueueEntry { at, node, ..entry });
             }
             if entry.handle + 1 < commands {
                 queue.push(command(entry.handle + 1));
@@ -259,19 +267,19 @@ fn log(mut queue: impl Pending, nodes: u32, commands: u32) -> Told {
         fingerprint.fold(entry);
         if entry.node > 0 {
             let at = entry.at + random.uniform_ns();
-            queue.push(Entry {
+            queue.push(QueueEntry {
                 at,
                 node: 0,
                 ..entry
             });
             continue;
         }
-        let answers = &mut answers[entry.handle as usize];
-        *answers += 1;
-        committed += u32::from(*answers == nodes / 2);
+        let acks = &mut acks[entry.handle as usize];
+        *acks += 1;
+        committed += u32::from(*acks == nodes / 2);
     }
-    assert_eq!(committed, commands, "a majority has each of them");
-    Told {
+    assert_eq!(committed, commands, "every command should reach a majority");
+    RunStats {
         deliveries: delivered,
         pending_max,
         fingerprint: fingerprint.0,

@@ -1,7 +1,7 @@
-//! Stormglass beside a bare event loop and other simulators, on equal work, interleaved in one run.
+//! Benchmarks Stormglass against bare event loops and other simulators, with interleaved runs of the same workloads.
 //!
-//! Every measurement is a process of its own, so that CPU time and memory peak are its own. Read ratios, not figures:
-//! the machine's load moves the figures, and it moves all that run at the same time alike.
+//! Each measurement runs in a separate process, which isolates its CPU time and peak memory. Compare ratios, not
+//! absolute values: background load affects all measurements of a round about equally.
 
 mod bare;
 mod measure;
@@ -29,22 +29,22 @@ use workload::{ALL, Load, Workload};
 /// Runs five workloads on Stormglass, a bare event loop and other simulators.
 #[derive(Parser)]
 struct Arguments {
-    /// How often each is run; the table shows medians.
+    /// Number of rounds. The tables show medians.
     #[arg(long, default_value_t = 5)]
     rounds: usize,
-    /// Small sizes, and not all of them.
+    /// Use small sizes and skip the largest workloads.
     #[arg(long)]
     quick: bool,
-    /// Only workloads whose name begins so: W2 is also W2-1e6. May be given several times.
+    /// Run only workloads with this name prefix (W2 also matches W2-1e6). Can be repeated.
     #[arg(long)]
     only: Vec<String>,
-    /// Only subjects whose name begins so. May be given several times.
+    /// Run only implementations with this name prefix. Can be repeated.
     #[arg(long)]
     subject: Vec<String>,
-    /// Writes all samples to this file.
+    /// Write all samples to this file as JSON.
     #[arg(long)]
     json: Option<PathBuf>,
-    /// Draws the medians into this file.
+    /// Write an SVG chart of the medians to this file.
     #[arg(long)]
     svg: Option<PathBuf>,
     #[command(subcommand)]
@@ -53,22 +53,22 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Child {
-    /// One measurement, printed as JSON: what the command starts for every cell of the table.
+    /// Take one measurement and print it as JSON. The parent process runs this command for every sample.
     #[command(hide = true)]
     Child {
         subject: Subject,
-        /// The load as JSON.
+        /// Workload parameters as JSON.
         load: String,
     },
 }
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    let done = match &arguments.child {
+    let result = match &arguments.child {
         Some(Child::Child { subject, load }) => child(*subject, load),
         None => parent(&arguments),
     };
-    match done {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("{error}");
@@ -102,7 +102,7 @@ fn parent(arguments: &Arguments) -> Result<(), Box<dyn Error>> {
     }
     eprint!("\r\x1b[K");
     print!("{}", results.tables());
-    print!("{}", targets::judge(&results));
+    print!("{}", targets::report(&results));
     if let Some(path) = &arguments.json {
         std::fs::write(path, results.json()?)?;
     }
@@ -112,35 +112,42 @@ fn parent(arguments: &Arguments) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// What is run, in this order, each round.
+/// Returns the workloads and subjects of one round, in execution order.
 fn plan(arguments: &Arguments) -> Vec<(Workload, Load, Vec<Subject>)> {
-    let begins = |name: &str, wanted: &[String]| {
-        wanted.is_empty() || wanted.iter().any(|wanted| name.starts_with(wanted))
+    let selected = |name: &str, prefixes: &[String]| {
+        prefixes.is_empty() || prefixes.iter().any(|prefix| name.starts_with(prefix))
     };
     let load = |workload: &Workload| match arguments.quick {
         true => workload.quick,
         false => Some(workload.load),
     };
-    let all = ALL.iter().filter(|w| begins(w.name, &arguments.only));
+    let all = ALL.iter().filter(|w| selected(w.name, &arguments.only));
     all.filter_map(|workload| {
         let load = load(workload)?;
         let subjects = Subject::ALL.iter().copied();
         let subjects = subjects
-            .filter(|subject| begins(subject.name(), &arguments.subject) && subject.takes(load))
+            .filter(|subject| {
+                selected(subject.name(), &arguments.subject) && subject.supports(load)
+            })
             .collect();
         Some((*workload, load, subjects))
     })
     .collect()
 }
 
-/// A measurement in a fresh process.
+/// Takes one measurement in a new process.
 fn spawn(subject: Subject, load: Load) -> Result<Sample, Box<dyn Error>> {
     let output = Command::new(std::env::current_exe()?)
         .args(["child", subject.name(), &serde_json::to_string(&load)?])
         .output()?;
     if !output.status.success() {
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
-        return Err(format!("{} on {load:?}: {}: {said}", subject.name(), output.status).into());
+        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+        return Err(format!(
+            "{} on {load:?}: {}: {stderr}",
+            subject.name(),
+            output.status
+        )
+        .into());
     }
     Ok(serde_json::from_slice(&output.stdout)?)
 }

@@ -1,4 +1,4 @@
-//! What was measured, as tables, as JSON and as a picture.
+//! Renders the results as tables, JSON and a chart.
 
 use std::fmt::Write as _;
 
@@ -9,12 +9,12 @@ use crate::measure::Sample;
 use crate::subject::Subject;
 use crate::workload::{Load, Workload};
 
-/// All samples of one subject at one workload, in the order of the rounds.
+/// All samples of one subject on one workload, in round order.
 #[derive(Serialize)]
 pub struct Cell {
     pub workload: &'static str,
     #[serde(skip)]
-    about: &'static str,
+    description: &'static str,
     pub load: Load,
     pub subject: Subject,
     pub samples: Vec<Sample>,
@@ -26,13 +26,13 @@ pub struct Results {
 }
 
 impl Cell {
-    /// CPU nanoseconds a delivery, by round.
+    /// Returns the CPU nanoseconds per delivery for each round.
     pub fn ns(&self) -> Vec<f64> {
         let ns = |sample: &Sample| sample.run_ns as f64 / sample.deliveries.max(1) as f64;
         self.samples.iter().map(ns).collect()
     }
 
-    /// Seconds of CPU of the run, without the set-up.
+    /// Returns the median CPU time in seconds, excluding setup.
     pub fn seconds(&self) -> f64 {
         median(self.samples.iter().map(|s| s.run_ns as f64 / 1e9).collect())
     }
@@ -41,21 +41,22 @@ impl Cell {
         median(self.samples.iter().map(|s| s.bytes_peak as f64).collect())
     }
 
-    /// Resident bytes that the built nodes took, a node. Of few nodes nothing can be said.
+    /// Returns the resident bytes per node after setup, or `None` if there are too few nodes for a reliable value.
     pub fn bytes_per_node(&self) -> Option<f64> {
         let nodes = f64::from(self.load.nodes());
-        let took = |s: &Sample| s.bytes_ready.saturating_sub(s.bytes_start) as f64 / nodes;
-        (nodes >= 1e5).then(|| median(self.samples.iter().map(took).collect()))
+        let growth = |s: &Sample| s.bytes_ready.saturating_sub(s.bytes_start) as f64 / nodes;
+        (nodes >= 1e5).then(|| median(self.samples.iter().map(growth).collect()))
     }
 
-    /// Resident bytes that came on top of the nodes, by the most that was in flight.
+    /// Returns the memory growth after setup, in bytes per message in flight at the peak, or `None` if there are too
+    /// few messages for a reliable value.
     pub fn bytes_in_flight(&self, pending_max: u64) -> Option<f64> {
-        let took =
+        let growth =
             |s: &Sample| s.bytes_peak.saturating_sub(s.bytes_ready) as f64 / pending_max as f64;
-        (pending_max >= 50_000).then(|| median(self.samples.iter().map(took).collect()))
+        (pending_max >= 50_000).then(|| median(self.samples.iter().map(growth).collect()))
     }
 
-    /// For one load and seed, a run is the same every time.
+    /// Adds a sample. Panics if its fingerprint or delivery count differs from the first sample's.
     fn push(&mut self, sample: Sample) {
         let first = &self.samples[0];
         assert_eq!(
@@ -71,12 +72,12 @@ impl Cell {
 
 impl Results {
     pub fn add(&mut self, workload: &Workload, load: Load, subject: Subject, sample: Sample) {
-        let is_it = |cell: &&mut Cell| cell.workload == workload.name && cell.subject == subject;
-        match self.cells.iter_mut().find(is_it) {
+        let matches = |cell: &&mut Cell| cell.workload == workload.name && cell.subject == subject;
+        match self.cells.iter_mut().find(matches) {
             Some(cell) => cell.push(sample),
             None => self.cells.push(Cell {
                 workload: workload.name,
-                about: workload.about,
+                description: workload.description,
                 load,
                 subject,
                 samples: vec![sample],
@@ -85,11 +86,11 @@ impl Results {
     }
 
     pub fn cell(&self, workload: &str, subject: Subject) -> Option<&Cell> {
-        let is_it = |cell: &&Cell| cell.workload == workload && cell.subject == subject;
-        self.cells.iter().find(is_it)
+        let matches = |cell: &&Cell| cell.workload == workload && cell.subject == subject;
+        self.cells.iter().find(matches)
     }
 
-    /// The quicker of the bare loops.
+    /// Returns the results of the faster baseline loop.
     pub fn bare(&self, workload: &str) -> Option<&Cell> {
         let bare = Subject::BARE
             .iter()
@@ -97,7 +98,7 @@ impl Results {
         bare.min_by(|a, b| median(a.ns()).total_cmp(&median(b.ns())))
     }
 
-    /// The most that was in flight: the subject's own count, or that of a subject that counts.
+    /// Returns the peak number of messages in flight. Falls back to the other subjects' counts if this one has none.
     pub fn pending_max(&self, cell: &Cell) -> u64 {
         let of = |cell: &Cell| cell.samples.iter().map(|s| s.pending_max).max();
         let own = of(cell).filter(|own| *own > 0);
@@ -115,8 +116,8 @@ impl Results {
             last = cell.workload;
             let _ = write!(
                 text,
-                "\n{}: {}\n\n| {:<11} | deliveries | CPU ns/delivery | min | x bare | peak MiB | B/node | B/in flight | set-up s |\n|-------------|-----------:|----------------:|----:|-------:|---------:|-------:|------------:|---------:|\n",
-                cell.workload, cell.about, "subject"
+                "\n{}: {}\n\n| {:<11} | deliveries | CPU ns/delivery | min | x bare | peak MiB | B/node | B/in flight |  setup s |\n|-------------|-----------:|----------------:|----:|-------:|---------:|-------:|------------:|---------:|\n",
+                cell.workload, cell.description, "subject"
             );
             let bare = self.bare(cell.workload);
             let mut rates = Vec::new();
@@ -124,12 +125,12 @@ impl Results {
             for cell in same {
                 self.row(&mut text, cell, bare);
                 if let Load::Log { commands, .. } = cell.load {
-                    let a_second = f64::from(commands) / cell.seconds();
-                    rates.push(format!("{} {a_second:.0}", cell.subject.name()));
+                    let per_second = f64::from(commands) / cell.seconds();
+                    rates.push(format!("{} {per_second:.0}", cell.subject.name()));
                 }
             }
             if !rates.is_empty() {
-                let _ = writeln!(text, "\nCommands a second of CPU: {}", rates.join(", "));
+                let _ = writeln!(text, "\nCommands per CPU second: {}", rates.join(", "));
             }
         }
         text
@@ -165,7 +166,7 @@ impl Results {
         serde_json::to_string_pretty(&self.cells)
     }
 
-    /// A point a subject and workload, from the quickest round to the slowest, on a log axis.
+    /// Renders a chart with a logarithmic axis and one point per subject and workload. Error bars span all rounds.
     pub fn svg(&self) -> String {
         let mut names: Vec<&str> = Vec::new();
         for cell in &self.cells {
@@ -174,10 +175,10 @@ impl Results {
             }
         }
         let series = Subject::ALL.iter().map(|subject| {
-            let point = |(place, name): (usize, &&str)| {
+            let point = |(index, name): (usize, &&str)| {
                 let ns = self.cell(name, *subject)?.ns();
                 Some(Point {
-                    x: place as f64 + 1.0,
+                    x: index as f64 + 1.0,
                     y: median(ns.clone()),
                     low: ns.iter().copied().fold(f64::INFINITY, f64::min),
                     high: ns.iter().copied().fold(0.0, f64::max),
@@ -186,20 +187,20 @@ impl Results {
             let points = names.iter().enumerate().filter_map(point).collect();
             Series::new(subject.name(), Shape::Points, points)
         });
-        let ticks = (1..=names.len()).map(|place| place as f64).collect();
+        let ticks = (1..=names.len()).map(|index| index as f64).collect();
         let x = Axis::linear("workload").with_ticks(ticks);
-        let y = Axis::log("CPU time a delivery").with_unit(Unit::Nanoseconds);
+        let y = Axis::log("CPU time per delivery").with_unit(Unit::Nanoseconds);
         let mut chart = Chart::of_series(
-            "What a delivered message costs",
+            "CPU time per delivered message",
             x,
             y,
             series.filter(|series| !series.points.is_empty()).collect(),
         );
         let numbered = names.iter().enumerate();
-        let numbered = numbered.map(|(place, name)| format!("{} {name}", place + 1));
+        let numbered = numbered.map(|(index, name)| format!("{} {name}", index + 1));
         let list = numbered.collect::<Vec<_>>().join(", ");
         chart.subtitle =
-            "Median of interleaved runs; the bar goes from the quickest to the slowest".into();
+            "Median of interleaved runs; error bars show the minimum and maximum".into();
         chart.notes = vec![format!("Workloads: {list}.")];
         chart.svg(Theme::Light)
     }
@@ -207,13 +208,13 @@ impl Results {
 
 pub const MIB: f64 = 1_048_576.0;
 
-/// How many times as long `cell` takes as `other`: the median over pairs of the same round.
+/// Returns the median, over all rounds, of the time of `cell` divided by the time of `other`.
 pub fn ratio(cell: &Cell, other: &Cell) -> f64 {
     let pairs = cell.ns().into_iter().zip(other.ns());
     median(pairs.map(|(one, other)| one / other).collect())
 }
 
-/// The middle one; of an even number the lower middle, so that it is one that was measured.
+/// Returns the median. For an even count, returns the lower median, so that the result is a measured value.
 pub fn median(mut numbers: Vec<f64>) -> f64 {
     numbers.sort_by(f64::total_cmp);
     numbers

@@ -1,31 +1,31 @@
-//! The loads on Stormglass, through its public interface: no trace, and properties only if they are asked for; everything
-//! else as always.
+//! Runs the workloads on Stormglass through its public API. Tracing is off, property checkers are optional, and all
+//! other engine features are enabled as usual.
 
 use std::fmt;
 
 use protocols::gossip::{Fanout, Push};
-use protocols::link::Assumed;
+use protocols::link::AssumedLink;
 use protocols::multicast::property::{Promises, checker};
-use protocols::multicast::{Basic, Cast, Eager, Multicast, Originator, Relaying};
-use protocols::raft::{Raft, Reads, Settings};
-use protocols::replicated_log::Demand;
+use protocols::multicast::{Basic, Broadcast, Eager, Multicast, Originator, Relaying};
+use protocols::raft::{Raft, ReadMode, Settings};
+use protocols::replicated_log::LogRequest;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::{Delay, Sampler};
-use sim_core::sim::{Action, Fault, Job, Lasting, Repeat, Setup, Sim, Trigger};
+use sim_core::sim::{Action, Fault, FaultDuration, Job, Repeat, Setup, Sim, Trigger};
 
-use crate::measure::{Sample, Told, measure};
+use crate::measure::{RunStats, Sample, measure};
 use crate::random::Exponential;
 use crate::workload::Load;
 
-/// Bytes of what a node of the gossip load is, besides what the engine keeps of it.
-pub const GOSSIP_NODE: usize = size_of::<Push<u32>>();
+/// Size of a gossip node's protocol state in bytes, excluding the engine's per-node state.
+pub const GOSSIP_NODE_BYTES: usize = size_of::<Push<u32>>();
 
-pub fn run(load: Load, watched: bool) -> Sample {
+pub fn run(load: Load, check_properties: bool) -> Sample {
     match load {
         Load::PingPong { deliveries } => {
             let mut setup = setup(2, ms(1, 1));
-            setup.limits.events = 2 * deliveries;
+            setup.limits.max_events = 2 * deliveries;
             let program = |_| Forward {
                 nodes: 2,
                 start: 1,
@@ -38,11 +38,14 @@ pub fn run(load: Load, watched: bool) -> Sample {
             in_flight,
             deliveries,
         } => {
-            let law = Exponential::new();
-            let delays = law.quantiles().iter().map(|ns| Span::from_nanos(*ns));
-            let law = Delay::Empirical(delays.collect());
-            let mut setup = setup(nodes, law);
-            setup.limits.events = 2 * deliveries + u64::from(in_flight);
+            let exponential = Exponential::new();
+            let delays = exponential
+                .quantiles()
+                .iter()
+                .map(|ns| SimDuration::from_nanos(*ns));
+            let latency = Delay::Empirical(delays.collect());
+            let mut setup = setup(nodes, latency);
+            setup.limits.max_events = 2 * deliveries + u64::from(in_flight);
             let program = |_| Forward {
                 nodes,
                 start: in_flight / nodes,
@@ -54,14 +57,14 @@ pub fn run(load: Load, watched: bool) -> Sample {
             let program = |_| {
                 Eager::<u32>::new(Originator::AtOnce, Relaying::On)
                     .over(Basic::<_, Perfect>::new())
-                    .over(Assumed::new())
+                    .over(AssumedLink::new())
             };
             let build = || Sim::new(setup(nodes, ms(1, 10)), program);
             measure(build, |mut sim| {
-                if watched {
-                    watch(&mut sim, nodes);
+                if check_properties {
+                    attach_checkers(&mut sim, nodes);
                 }
-                sim.request(Span::ZERO, NodeId(0), Cast(7));
+                sim.request(SimDuration::ZERO, NodeId(0), Broadcast(7));
                 finish(&mut sim)
             })
         }
@@ -69,10 +72,10 @@ pub fn run(load: Load, watched: bool) -> Sample {
             let program = |_| Push::<u32>::new(Fanout::Fixed(3));
             let build = || Sim::new(setup(nodes, ms(1, 10)), program);
             measure(build, |mut sim| {
-                if watched {
-                    watch(&mut sim, nodes);
+                if check_properties {
+                    attach_checkers(&mut sim, nodes);
                 }
-                sim.request(Span::ZERO, NodeId(0), Cast(7));
+                sim.request(SimDuration::ZERO, NodeId(0), Broadcast(7));
                 finish(&mut sim)
             })
         }
@@ -83,14 +86,14 @@ pub fn run(load: Load, watched: bool) -> Sample {
                 })
             };
             measure(build, |mut sim| {
-                let every = Span::from_millis(1);
+                let every = SimDuration::from_millis(1);
                 let until = ELECTED.saturating_add(every.saturating_mul(u64::from(commands)));
-                sim.job(Job {
+                sim.add_job(Job {
                     at: ELECTED,
-                    repeat: Some(Repeat::period(every, until)),
+                    repeat: Some(Repeat::periodic(every, until)),
                     nodes: vec![NodeId(0)],
-                    request: Demand::Append(0),
-                    again: |_, n| Demand::Append(n),
+                    request: LogRequest::Append(0),
+                    nth_request: |_, n| LogRequest::Append(n),
                 });
                 finish(&mut sim)
             })
@@ -98,90 +101,94 @@ pub fn run(load: Load, watched: bool) -> Sample {
     }
 }
 
-/// As scenarios have it.
+/// The Raft settings that scenarios use by default.
 const RAFT: Settings = Settings {
     members: None,
-    election_min: Span::from_millis(150),
-    election_max: Span::from_millis(300),
-    heartbeat: Span::from_millis(50),
+    election_timeout_min: SimDuration::from_millis(150),
+    election_timeout_max: SimDuration::from_millis(300),
+    heartbeat_interval: SimDuration::from_millis(50),
     pre_vote: true,
     check_quorum: true,
-    batch: 64,
+    max_batch_size: 64,
     window: 1_024,
-    piece: 16_384,
-    reads: Reads::ReadIndex,
-    lease_margin: Span::ZERO,
+    chunk_size: 16_384,
+    read_mode: ReadMode::ReadIndex,
+    lease_margin: SimDuration::ZERO,
     bug: None,
 };
 
-/// By now there is a leader.
-const ELECTED: Span = Span::from_secs(1);
+/// The time by which a leader has been elected.
+const ELECTED: SimDuration = SimDuration::from_secs(1);
 
-/// A cluster that elects node 0: the clocks of the others are slow at first.
+/// Returns a setup in which node 0 wins the election, because the other nodes' clocks initially run slowly.
 fn with_leader(nodes: u32, commands: u32) -> Setup {
     let mut setup = setup(nodes, ms(1, 10));
-    setup.limits.at = ELECTED.saturating_add(Span::from_millis(u64::from(commands)));
-    setup.limits.when_quiescent = false;
+    setup.limits.max_time = ELECTED.saturating_add(SimDuration::from_millis(u64::from(commands)));
+    setup.limits.stop_when_quiescent = false;
     let slow = |node| Fault {
         number: 0,
         trigger: Trigger::Start,
-        action: Action::Drift {
+        action: Action::ClockDrift {
             node,
             ppm: -900_000,
         },
-        lasting: Lasting::Until(ELECTED),
+        duration: FaultDuration::Until(ELECTED),
     };
     setup.faults = (1..nodes).map(NodeId).map(slow).collect();
-    setup.counted = 1;
+    setup.counted_faults = 1;
     setup
 }
 
-/// Attaches the properties that the port of the protocol promises.
-fn watch<P, G>(sim: &mut Sim<'_, P>, nodes: u32)
+/// Attaches a checker for each property that the protocol's port guarantees.
+fn attach_checkers<P, G>(sim: &mut Sim<'_, P>, nodes: u32)
 where
     P: Node<Offers = Multicast<u32, G>>,
     G: Promises,
 {
-    for about in G::PROMISED {
-        let checker = checker(about.name, nodes).expect("a promise has a checker");
-        sim.watch(checker, Span::MAX);
+    for property in G::PROMISED {
+        let checker =
+            checker(property.name, nodes).expect("every guaranteed property has a checker");
+        sim.watch(checker, SimDuration::MAX);
     }
 }
 
 fn ms(min: u64, max: u64) -> Delay {
-    let (min, max) = (Span::from_millis(min), Span::from_millis(max));
+    let (min, max) = (SimDuration::from_millis(min), SimDuration::from_millis(max));
     Delay::Uniform { min, max }
 }
 
 fn setup(nodes: u32, latency: Delay) -> Setup {
-    let latency: Sampler = latency.sampler().expect("a law of delay");
+    let latency: Sampler = latency
+        .sampler()
+        .expect("the latency distribution is valid");
     let mut setup = Setup::new(nodes, 1);
-    setup.network.law.latency = latency;
-    setup.limits.events = u64::MAX;
-    setup.limits.memory = u64::MAX;
-    setup.limits.at = Span::MAX;
+    setup.network.default_channel.latency = latency;
+    setup.limits.max_events = u64::MAX;
+    setup.limits.max_memory = u64::MAX;
+    setup.limits.max_time = SimDuration::MAX;
     setup
 }
 
-fn finish<P: Node>(sim: &mut Sim<'_, P>) -> Told {
+fn finish<P: Node>(sim: &mut Sim<'_, P>) -> RunStats {
     let outcome = sim.run();
-    Told {
+    RunStats {
         deliveries: outcome.counters.received,
         pending_max: outcome.counters.pending_max,
         fingerprint: outcome.fingerprint,
     }
 }
 
-/// Forwards what it receives to a random node. So many messages are its own to begin with.
+/// A protocol that forwards each received message to a random other node.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Forward {
     nodes: u32,
+    /// Number of messages that the node sends at startup.
     start: u32,
-    /// Nobody else starts.
+    /// If set, only this node sends messages at startup.
     only: Option<NodeId>,
 }
 
-/// How often the message has been forwarded.
+/// A message that counts how many times it has been forwarded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Hops(u32);
 
@@ -218,14 +225,14 @@ impl Protocol for Forward {
 
 impl Forward {
     fn forward(&self, hops: Hops, fx: &mut impl Effects<Self>) {
-        // To another one always: a message to itself would not be the network's business.
+        // Always choose another node, because a message to the sender itself would bypass the network.
         let me = fx.me().0;
-        let place = if self.nodes == 2 {
+        let index = if self.nodes == 2 {
             0
         } else {
             fx.pick("next", self.nodes - 1)
         };
-        fx.send(NodeId(place + u32::from(place >= me)), hops);
+        fx.send(NodeId(index + u32::from(index >= me)), hops);
     }
 }
 
@@ -233,9 +240,9 @@ impl Forward {
 mod tests {
     use super::*;
 
-    /// What the engine does may become quicker, not different.
+    /// Engine optimizations must not change the sequence of events.
     #[test]
-    fn fingerprints_stay() {
+    fn fingerprints_are_stable() {
         let hold = |in_flight, deliveries| Load::Hold {
             nodes: 1_000,
             in_flight,

@@ -1,8 +1,8 @@
-//! Who is measured.
+//! The implementations that the benchmark compares.
 
 use clap::ValueEnum;
 use serde::Serialize;
-use sim_core::sim::Queue;
+use sim_core::sim::EventQueue;
 
 use crate::bare::{self, Heap};
 use crate::measure::Sample;
@@ -15,13 +15,13 @@ use crate::workload::Load;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, ValueEnum)]
 pub enum Subject {
     Stormglass,
-    /// Stormglass while properties judge the run.
+    /// Stormglass with property checkers enabled.
     Watched,
-    /// A bare loop on a wheel of its own.
+    /// A bare loop with a simple timing wheel.
     BareWheel,
-    /// A bare loop on the queue of Stormglass.
+    /// A bare loop with the Stormglass event queue.
     BareQueue,
-    /// A bare loop on the heap of the standard library.
+    /// A bare loop with the standard library's binary heap.
     BareHeap,
     #[cfg(feature = "peers")]
     Simcore,
@@ -50,7 +50,7 @@ impl Subject {
         Subject::Anysystem,
     ];
 
-    /// The bare loops to compare with: the quicker of them counts.
+    /// The baseline loops. Ratios are relative to the faster one.
     pub const BARE: [Subject; 2] = [Subject::BareWheel, Subject::BareQueue];
 
     pub const fn name(self) -> &'static str {
@@ -71,9 +71,9 @@ impl Subject {
         }
     }
 
-    /// Is it done in some seconds and gigabytes?
-    pub const fn takes(self, load: Load) -> bool {
-        // Deliveries in millions, pending entries in millions and nodes in thousands, all at most.
+    /// Returns whether this subject can run `load` in reasonable time and memory (seconds and a few gigabytes).
+    pub const fn supports(self, load: Load) -> bool {
+        // Approximate size: deliveries in millions, pending entries in millions and nodes in thousands.
         #[cfg_attr(not(feature = "peers"), expect(unused_variables))]
         let (deliveries, pending, nodes) = match load {
             Load::PingPong { deliveries } => (deliveries / 1_000_000, 0, 0),
@@ -84,13 +84,13 @@ impl Subject {
             } => (deliveries / 1_000_000, in_flight / 1_000_000, 1),
             Load::Eager { nodes } => (nodes as u64 * nodes as u64 / 1_000_000, 1, nodes / 1_000),
             Load::Gossip { nodes } => (3, 1, nodes / 1_000),
-            // None of them has a log.
+            // The other simulators have no replicated log.
             Load::Log { .. } => (u64::MAX, 0, 0),
         };
         match self {
             Subject::BareWheel | Subject::BareQueue => true,
             Subject::Stormglass => pending < 10,
-            // Nobody can say anything about messages that are only passed on.
+            // Only the multicast and gossip workloads run with property checkers.
             Subject::Watched => {
                 matches!(load, Load::Eager { nodes: ..10_000 } | Load::Gossip { .. })
             }
@@ -109,7 +109,7 @@ impl Subject {
             Subject::Stormglass => stormglass::run(load, false),
             Subject::Watched => stormglass::run(load, true),
             Subject::BareWheel => bare::run::<Wheel>(load),
-            Subject::BareQueue => bare::run::<Queue>(load),
+            Subject::BareQueue => bare::run::<EventQueue>(load),
             Subject::BareHeap => bare::run::<Heap>(load),
             #[cfg(feature = "peers")]
             Subject::Simcore => peers::simcore::run(load),

@@ -1,27 +1,27 @@
-//! The targets that concern the simulator, each held or missed.
+//! Performance targets for the simulator.
 
 use std::fmt::Write as _;
 
 use crate::report::{MIB, Results, median, ratio};
-use crate::stormglass::GOSSIP_NODE;
+use crate::stormglass::GOSSIP_NODE_BYTES;
 use crate::subject::Subject;
 
-/// A figure and its bound; what was not measured has no figure.
+/// A bound on a metric, and the metric's value if it was measured.
 struct Target {
-    what: String,
+    label: String,
     measured: Option<f64>,
     bound: f64,
-    /// Must the figure stay below the bound, or reach it?
+    /// Whether `bound` is an upper bound, as opposed to a lower bound.
     at_most: bool,
     unit: &'static str,
 }
 
-/// One line a target.
-pub fn judge(results: &Results) -> String {
+/// Returns a report with one line per target that shows whether the target was met.
+pub fn report(results: &Results) -> String {
     let mut text = String::from("\nTargets\n\n");
     for target in targets(results) {
         let Target {
-            what,
+            label,
             measured,
             bound,
             at_most,
@@ -30,20 +30,20 @@ pub fn judge(results: &Results) -> String {
         let sign = if at_most { '≤' } else { '≥' };
         let verdict = match measured {
             None => "not measured".to_owned(),
-            Some(figure) => {
-                let off = if at_most {
-                    figure / bound
+            Some(value) => {
+                let factor = if at_most {
+                    value / bound
                 } else {
-                    bound / figure
+                    bound / value
                 };
-                if off <= 1.0 {
-                    format!("held: {figure:.2}{unit}")
+                if factor <= 1.0 {
+                    format!("met: {value:.2}{unit}")
                 } else {
-                    format!("missed by {off:.2}x: {figure:.2}{unit}")
+                    format!("missed by {factor:.2}x: {value:.2}{unit}")
                 }
             }
         };
-        let _ = writeln!(text, "- {what} {sign} {bound}{unit}: {verdict}");
+        let _ = writeln!(text, "- {label} {sign} {bound}{unit}: {verdict}");
     }
     text
 }
@@ -51,12 +51,12 @@ pub fn judge(results: &Results) -> String {
 fn targets(results: &Results) -> Vec<Target> {
     let ours = |workload: &str| results.cell(workload, Subject::Stormglass);
     let to_bare = |workload: &str| Some(ratio(ours(workload)?, results.bare(workload)?));
-    let to_simplest = |workload: &str| {
+    let to_wheel = |workload: &str| {
         let bare = results.cell(workload, Subject::BareWheel)?;
         Some(ratio(ours(workload)?, bare))
     };
-    let at_most = |what: &str, bound, measured, unit| Target {
-        what: what.to_owned(),
+    let at_most = |label: &str, bound, measured, unit| Target {
+        label: label.to_owned(),
         measured,
         bound,
         at_most: true,
@@ -67,22 +67,12 @@ fn targets(results: &Results) -> Vec<Target> {
         Some(ratio(watched, ours(workload)?))
     };
     let all = vec![
-        at_most("W2, times bare", 1.6, to_bare("W2"), "x"),
+        at_most("W2, time relative to bare", 1.6, to_bare("W2"), "x"),
+        at_most("W2, time relative to bare-wheel", 1.6, to_wheel("W2"), "x"),
+        at_most("W3, time relative to bare", 2.0, to_bare("W3"), "x"),
+        at_most("W3, time relative to bare-wheel", 2.0, to_wheel("W3"), "x"),
         at_most(
-            "W2, times the simplest bare loop (bare-wheel)",
-            1.6,
-            to_simplest("W2"),
-            "x",
-        ),
-        at_most("W3, times bare", 2.0, to_bare("W3"), "x"),
-        at_most(
-            "W3, times the simplest bare loop",
-            2.0,
-            to_simplest("W3"),
-            "x",
-        ),
-        at_most(
-            "W3 at N = 10,000, CPU",
+            "W3 at N = 10,000, CPU time",
             15.0,
             ours("W3-1e4").map(|cell| cell.seconds()),
             " s",
@@ -93,59 +83,64 @@ fn targets(results: &Results) -> Vec<Target> {
             ours("W3-1e4").map(|cell| cell.peak() / MIB),
             " MiB",
         ),
-        at_most("W4 at N = 10^6, times bare", 3.0, to_bare("W4-1e6"), "x"),
         at_most(
-            "W4 at N = 10^6, times the simplest bare loop",
+            "W4 at N = 10^6, time relative to bare",
             3.0,
-            to_simplest("W4-1e6"),
+            to_bare("W4-1e6"),
             "x",
         ),
         at_most(
-            "W4 at N = 10^6, memory of the process",
+            "W4 at N = 10^6, time relative to bare-wheel",
+            3.0,
+            to_wheel("W4-1e6"),
+            "x",
+        ),
+        at_most(
+            "W4 at N = 10^6, process memory",
             96.0,
             ours("W4-1e6").map(|cell| cell.peak() / MIB),
             " MiB",
         ),
         at_most(
-            "memory of an idle gossip node",
+            "memory per idle gossip node",
             128.0,
             ours("W4-1e6").and_then(|cell| cell.bytes_per_node()),
             " B",
         ),
         at_most(
-            "the same besides the protocol's own state",
+            "memory per idle gossip node, excluding protocol state",
             32.0,
             ours("W4-1e6")
                 .and_then(|cell| cell.bytes_per_node())
-                .map(|bytes| bytes - GOSSIP_NODE as f64),
+                .map(|bytes| bytes - GOSSIP_NODE_BYTES as f64),
             " B",
         ),
         at_most(
-            "memory of a message in flight (W2, 10^6), payload of 4 B",
+            "memory per in-flight message (W2, 10^6, 4 B payload)",
             28.0,
             ours("W2-1e6").and_then(|cell| cell.bytes_in_flight(results.pending_max(cell))),
             " B",
         ),
         at_most(
-            "memory of a copy of a multicast in flight (W3, N = 10,000)",
+            "memory per in-flight multicast copy (W3, N = 10,000)",
             24.0,
             ours("W3-1e4").and_then(|cell| cell.bytes_in_flight(results.pending_max(cell))),
             " B",
         ),
         at_most(
-            "W3 with properties, times without",
+            "W3, slowdown from property checkers",
             1.15,
             watched("W3"),
             "x",
         ),
         at_most(
-            "W4 at N = 10^6 with properties, times without",
+            "W4 at N = 10^6, slowdown from property checkers",
             1.15,
             watched("W4-1e6"),
             "x",
         ),
         at_most(
-            "bare queue, ns at 10^7 pending / at 10^3",
+            "bare-queue, slowdown from 10^3 to 10^7 pending events",
             2.5,
             growth(results),
             "x",
@@ -164,14 +159,14 @@ fn growth(results: &Results) -> Option<f64> {
 #[cfg(feature = "peers")]
 fn against_peers(results: &Results) -> Vec<Target> {
     use Subject::{Anysystem, Nexosim, Simcore, Stormglass};
-    let quicker = |workload: &str, peer| {
+    let speedup = |workload: &str, peer| {
         let (ours, theirs) = (
             results.cell(workload, Stormglass)?,
             results.cell(workload, peer)?,
         );
         Some(ratio(theirs, ours))
     };
-    let smaller = || {
+    let memory_ratio = || {
         let ours = results.cell("W4-1e6", Stormglass)?.peak();
         Some(results.cell("W4-1e6", Simcore)?.peak() / ours)
     };
@@ -185,16 +180,16 @@ fn against_peers(results: &Results) -> Vec<Target> {
     ]
     .into_iter()
     .map(|(workload, peer, bound)| Target {
-        what: format!("{workload}, times quicker than {}", peer.name()),
-        measured: quicker(workload, peer),
+        label: format!("{workload}, speedup over {}", peer.name()),
+        measured: speedup(workload, peer),
         bound,
         at_most: false,
         unit: "x",
     })
     .collect();
     all.push(Target {
-        what: "W4-1e6, times smaller than simcore".into(),
-        measured: smaller(),
+        label: "W4-1e6, memory reduction relative to simcore".into(),
+        measured: memory_ratio(),
         bound: 3.5,
         at_most: false,
         unit: "x",

@@ -1,30 +1,30 @@
-//! A lazily sorted radix wheel in its simplest form: the queue of the bare loop.
+//! A minimal, lazily sorted hierarchical timing wheel for the bare loop.
 //!
-//! Written apart from the queue of Stormglass, which says how the design works: digits of six bits, a `Vec` a slot, a
-//! stable sort of at most 32 entries.
+//! The implementation is independent of the Stormglass event queue, whose documentation explains the design. It uses
+//! six-bit digits, one `Vec` per slot, and a stable sort for slots with at most 32 entries.
 
 use std::collections::VecDeque;
 
-use sim_core::sim::Entry;
+use sim_core::sim::QueueEntry;
 
 const BITS: u32 = 6;
 const SLOTS: usize = 1 << BITS;
 const LEVELS: usize = 64_usize.div_ceil(BITS as usize);
-/// A slot of so many is sorted, a fuller one is dealt out.
+/// Maximum size of a slot that is sorted directly. Larger slots cascade to lower levels.
 const SORTED_MAX: usize = 32;
-/// `bottom` never becomes longer by single entries.
+/// Length of `bottom` above which an insertion spills entries back into the wheel.
 const BOTTOM_MAX: usize = 2 * SORTED_MAX + 64;
 
 pub struct Wheel {
     len: usize,
-    /// All entries up to `horizon`, in order.
-    bottom: VecDeque<Entry>,
+    /// All entries due at or before `horizon`, sorted by time.
+    bottom: VecDeque<QueueEntry>,
     horizon: u64,
     levels: u32,
     occupied: [u64; LEVELS],
-    slots: Vec<Vec<Entry>>,
-    /// Empty vectors with room.
-    spare: Vec<Vec<Entry>>,
+    slots: Vec<Vec<QueueEntry>>,
+    /// Empty vectors whose allocations can be reused.
+    spare: Vec<Vec<QueueEntry>>,
 }
 
 impl Default for Wheel {
@@ -48,11 +48,11 @@ impl Wheel {
     }
 
     #[inline]
-    pub fn push(&mut self, entry: Entry) {
+    pub fn push(&mut self, entry: QueueEntry) {
         self.len += 1;
         if entry.at <= self.horizon {
-            let place = self.bottom.partition_point(|other| other.at <= entry.at);
-            self.bottom.insert(place, entry);
+            let index = self.bottom.partition_point(|other| other.at <= entry.at);
+            self.bottom.insert(index, entry);
             if self.bottom.len() > BOTTOM_MAX {
                 self.spill();
             }
@@ -65,7 +65,7 @@ impl Wheel {
     }
 
     #[inline]
-    pub fn pop(&mut self) -> Option<Entry> {
+    pub fn pop(&mut self) -> Option<QueueEntry> {
         if self.bottom.is_empty() {
             self.refill();
         }
@@ -75,7 +75,7 @@ impl Wheel {
     }
 
     #[inline]
-    fn put(&mut self, entry: Entry) {
+    fn put(&mut self, entry: QueueEntry) {
         let level = (entry.at ^ self.horizon).ilog2() / BITS;
         let slot = (entry.at >> (BITS * level)) as usize & (SLOTS - 1);
         self.levels |= 1 << level;
@@ -98,16 +98,16 @@ impl Wheel {
             if *occupied == 0 {
                 self.levels &= self.levels - 1;
             }
-            let place = level as usize * SLOTS + slot;
-            let mut entries = std::mem::take(&mut self.slots[place]);
+            let index = level as usize * SLOTS + slot;
+            let mut entries = std::mem::take(&mut self.slots[index]);
             let low = (1_u64 << (BITS * level)) - 1;
-            let done = entries.len() <= SORTED_MAX || level == 0;
-            if done {
+            let sort_directly = entries.len() <= SORTED_MAX || level == 0;
+            if sort_directly {
                 entries.sort_by_key(|entry| entry.at);
                 self.horizon = entries[0].at | low;
                 self.bottom.extend(entries.drain(..));
             } else {
-                // What is equal to the new horizon has no level: it goes to the bottom, before all else.
+                // Entries due exactly at the new horizon have no level, so they go straight to `bottom`.
                 self.horizon = entries[0].at & !low;
                 for entry in entries.drain(..) {
                     if entry.at == self.horizon {
@@ -124,7 +124,7 @@ impl Wheel {
         }
     }
 
-    /// Gives the later half of the bottom back. Equal times stay together.
+    /// Moves the later half of `bottom` back into the wheel. Entries with equal times stay together.
     #[cold]
     fn spill(&mut self) {
         let middle = self.bottom[self.bottom.len() / 2].at;
@@ -132,9 +132,9 @@ impl Wheel {
         if keep == self.bottom.len() {
             return;
         }
-        // The wheel is ordered by how times differ from the horizon, which falls: all is put in anew, in order of time
-        // scheduled a slot. Rare: only where many entries come before the horizon.
-        let later: Vec<Entry> = self.bottom.drain(keep..).collect();
+        // An entry's slot depends on the horizon, so lowering the horizon requires reinserting every entry. Entries with
+        // equal times keep their order. This is rare: it happens only when many entries are pushed before the horizon.
+        let later: Vec<QueueEntry> = self.bottom.drain(keep..).collect();
         let mut all = Vec::new();
         while self.levels != 0 {
             let level = self.levels.trailing_zeros() as usize;
@@ -156,17 +156,17 @@ impl Wheel {
 mod tests {
     use super::*;
     use crate::random::Random;
-    use sim_core::sim::Queue;
+    use sim_core::sim::EventQueue;
 
-    /// The reference takes what Stormglass takes, in the same order.
+    /// The wheel pops the same entries in the same order as the Stormglass event queue.
     #[test]
-    fn pops_in_the_order_of_the_other_queue() {
+    fn pop_order_matches_event_queue() {
         for (pending, spread) in [(1, 10), (50, 1_000), (3_000, 50), (3_000, 1 << 40)] {
             let (mut wheel, mut queue, mut random) =
-                (Wheel::default(), Queue::new(), Random::new(pending));
-            let mut push = |wheel: &mut Wheel, queue: &mut Queue, now: u64, handle: u32| {
+                (Wheel::default(), EventQueue::new(), Random::new(pending));
+            let mut push = |wheel: &mut Wheel, queue: &mut EventQueue, now: u64, handle: u32| {
                 let (at, node) = (now + random.below(spread), 0);
-                let entry = Entry { at, node, handle };
+                let entry = QueueEntry { at, node, handle };
                 wheel.push(entry);
                 queue.push(entry);
             };

@@ -1,13 +1,14 @@
-//! The five workloads, and the sizes in which they are run.
+//! The five workloads and their sizes.
 
 use serde::{Deserialize, Serialize};
 
-/// What is to be done, whoever does it.
+/// Workload parameters, independent of the simulator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Load {
-    /// Two nodes, one message, a constant delay of 1 ms.
+    /// Two nodes bounce one message back and forth with a constant delay of 1 ms.
     PingPong { deliveries: u64 },
-    /// Each message is forwarded to a random node; nearly exponential delay of mean 5 ms. So many are in flight all the time.
+    /// The hold model: each message is forwarded to a random node, so `in_flight` messages are always in flight.
+    /// Delays are approximately exponential with a mean of 5 ms.
     Hold {
         nodes: u32,
         in_flight: u32,
@@ -15,9 +16,10 @@ pub enum Load {
     },
     /// One eager reliable multicast: N(N-1) messages, uniform delay of 1 to 10 ms.
     Eager { nodes: u32 },
-    /// One rumour, infect and die with fanout 3, uniform delay of 1 to 10 ms.
+    /// One rumor spread by infect-and-die gossip with fanout 3 and a uniform delay of 1 to 10 ms.
     Gossip { nodes: u32 },
-    /// A command each millisecond, which a leader sends to all others, who answer: 2(N-1) messages, uniform delay of 1 to 10 ms.
+    /// A leader replicates one command per millisecond, and every follower acknowledges it: 2(N-1) messages per
+    /// command, with a uniform delay of 1 to 10 ms.
     Log { nodes: u32, commands: u32 },
 }
 
@@ -33,15 +35,15 @@ impl Load {
     }
 }
 
-/// A load with a name.
+/// A named workload.
 #[derive(Clone, Copy, Debug)]
 pub struct Workload {
-    /// As the command line and the table call it.
+    /// Name used on the command line and in the tables.
     pub name: &'static str,
-    /// In words.
-    pub about: &'static str,
+    /// Summary shown above the workload's table.
+    pub description: &'static str,
     pub load: Load,
-    /// The same in a run that is to be quick; none if it is left out there.
+    /// Parameters for `--quick`, or `None` if `--quick` skips this workload.
     pub quick: Option<Load>,
 }
 
@@ -56,7 +58,7 @@ const fn hold(in_flight: u32, deliveries: u64) -> Load {
 pub const ALL: [Workload; 10] = [
     Workload {
         name: "W1",
-        about: "ping-pong, N = 2",
+        description: "ping-pong, N = 2",
         load: Load::PingPong {
             deliveries: 2_000_000,
         },
@@ -66,55 +68,55 @@ pub const ALL: [Workload; 10] = [
     },
     Workload {
         name: "W2",
-        about: "hold, N = 1,000, 10^3 in flight",
+        description: "hold, N = 1,000, 10^3 in flight",
         load: hold(1_000, 2_000_000),
         quick: Some(hold(1_000, 500_000)),
     },
     Workload {
         name: "W2-1e5",
-        about: "hold, N = 1,000, 10^5 in flight",
+        description: "hold, N = 1,000, 10^5 in flight",
         load: hold(100_000, 2_000_000),
         quick: Some(hold(100_000, 500_000)),
     },
     Workload {
         name: "W2-1e6",
-        about: "hold, N = 1,000, 10^6 in flight",
+        description: "hold, N = 1,000, 10^6 in flight",
         load: hold(1_000_000, 4_000_000),
         quick: None,
     },
     Workload {
         name: "W2-1e7",
-        about: "hold, N = 1,000, 10^7 in flight",
+        description: "hold, N = 1,000, 10^7 in flight",
         load: hold(10_000_000, 20_000_000),
         quick: None,
     },
     Workload {
         name: "W3",
-        about: "eager multicast, N = 1,000",
+        description: "eager multicast, N = 1,000",
         load: Load::Eager { nodes: 1_000 },
         quick: Some(Load::Eager { nodes: 500 }),
     },
     Workload {
         name: "W3-1e4",
-        about: "eager multicast, N = 10,000",
+        description: "eager multicast, N = 10,000",
         load: Load::Eager { nodes: 10_000 },
         quick: None,
     },
     Workload {
         name: "W4-1e5",
-        about: "push gossip, N = 10^5",
+        description: "push gossip, N = 10^5",
         load: Load::Gossip { nodes: 100_000 },
         quick: Some(Load::Gossip { nodes: 100_000 }),
     },
     Workload {
         name: "W4-1e6",
-        about: "push gossip, N = 10^6",
+        description: "push gossip, N = 10^6",
         load: Load::Gossip { nodes: 1_000_000 },
         quick: None,
     },
     Workload {
         name: "W5",
-        about: "a replicated log, N = 5",
+        description: "replicated log, N = 5",
         load: Load::Log {
             nodes: 5,
             commands: 100_000,

@@ -1,5 +1,5 @@
-//! The command line, as data: which commands there are, and what several of them take. The flags of a command stand beside
-//! what it does.
+//! The subcommands, and the options that several of them share. Each subcommand defines its other options in its own
+//! module.
 
 use std::process::exit;
 use std::str::FromStr;
@@ -8,33 +8,33 @@ use std::sync::LazyLock;
 use clap::error::{ContextKind, ContextValue};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use scenarios::format::read_bytes;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 use sim_core::trace::MODEL_VERSION;
 
 use crate::bundle::BundleArgs;
 use crate::check::CheckArgs;
+use crate::check_history::CheckHistoryArgs;
 use crate::compare::CompareArgs;
+use crate::console::{ColorChoice, Console};
 use crate::diff::DiffArgs;
 use crate::exit::Exit;
 use crate::explain::ExplainArgs;
 use crate::export::ExportArgs;
-use crate::judge::JudgeArgs;
 use crate::list::ListArgs;
 use crate::merge::MergeArgs;
-use crate::new::New;
-use crate::out::{Colour, Out};
+use crate::new::NewCommand;
 use crate::plot::PlotArgs;
 use crate::report::ReportArgs;
 use crate::run::RunArgs;
-use crate::saved::ShowArgs;
+use crate::show::ShowArgs;
 use crate::shrink::ShrinkArgs;
 use crate::sweep::SweepArgs;
 use crate::trace::TraceArgs;
-use crate::udp::{KeygenArgs, ReplayArgs, Udp};
+use crate::udp::{KeygenArgs, ReplayArgs, UdpCommand};
 use crate::validate::ValidateArgs;
 use crate::view::ViewArgs;
 
-/// Simulate distributed systems: write a protocol and a scenario, get a verdict with reasons.
+/// Deterministic simulation testing for distributed systems.
 #[derive(Debug, Parser)]
 #[command(
     name = "stormglass",
@@ -46,50 +46,51 @@ use crate::view::ViewArgs;
 )]
 #[command(after_help = "\
 Exit codes:
-   0  every expectation held       5  a protocol panicked
-   1  one was violated             6  nondeterminism
-   2  bad usage or scenario       70  internal error
-   3  inconclusive                74  a file could not be read or written
-   4  nothing to run             130  interrupted (143: by SIGTERM)
+  0  all assertions held            5  a protocol panicked
+  1  an assertion was violated      6  nondeterminism
+  2  invalid usage or scenario     70  internal error
+  3  inconclusive                  74  I/O error
+  4  nothing to run               130  interrupted (143 for SIGTERM)
 
-Begin with `stormglass new scenario NAME` and `stormglass run NAME.ron`.")]
+To get started, run `stormglass new scenario NAME` and then `stormglass run NAME.ron`.")]
 pub struct Cli {
-    /// What to do
+    /// Subcommand
     #[command(subcommand)]
     pub command: Command,
-    /// Colours: auto (the default: on a terminal, without `NO_COLOR`), always, never
+    /// When to use colors: auto (on a terminal, unless `NO_COLOR` is set), always, never
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
     #[arg(
         hide_possible_values = true,
         hide_default_value = true,
         display_order = 900
     )]
-    pub color: Colour,
-    /// Say less on standard error
+    pub color: ColorChoice,
+    /// Suppress notes and progress on standard error
     #[arg(short, long, global = true, display_order = 901)]
     pub quiet: bool,
 }
 
-/// Commands that people look for, and what does that here.
-const MEANT: [(&str, &str); 11] = [
+/// Subcommands that users may guess, each with a hint that names the real one.
+const COMMAND_HINTS: [(&str, &str); 12] = [
+    ("judge", "use `stormglass check-history FILE`"),
     (
         "test",
-        "`stormglass run FILE` runs and judges a scenario, `stormglass check FILE` looks for what breaks it",
+        "`stormglass run FILE` runs a scenario once, and `stormglass check FILE` searches for failures",
     ),
     ("simulate", "`stormglass run FILE`"),
     (
         "why",
-        "`stormglass explain latest` tells why the latest run failed, `stormglass explain latest#9` why an event happened",
+        "`stormglass explain latest` explains the latest run, and `stormglass explain latest#9` explains one event",
     ),
     ("open", "`stormglass view --open`"),
     (
         "draw",
-        "`stormglass view` draws a run, `stormglass plot` the results of sweeps",
+        "`stormglass view` shows a run in the trace viewer, and `stormglass plot` plots the results of sweeps",
     ),
     ("log", "`stormglass trace`"),
     (
         "serve",
-        "`stormglass udp run FILE` runs a scenario over real sockets, `stormglass udp node` one node",
+        "`stormglass udp run FILE` runs a scenario over real sockets, and `stormglass udp node` runs one node",
     ),
     ("deploy", "`stormglass udp node`"),
     ("lint", "`stormglass validate FILE`"),
@@ -103,8 +104,8 @@ const MEANT: [(&str, &str); 11] = [
     ),
 ];
 
-/// Flags of a command that people look for, and what does that here.
-const FLAGS_MEANT: [(&str, &str, &str); 4] = [
+/// Flags that users may guess, each with a hint that names the real one.
+const FLAG_HINTS: [(&str, &str, &str); 4] = [
     (
         "run",
         "-s",
@@ -113,22 +114,22 @@ const FLAGS_MEANT: [(&str, &str, &str); 4] = [
     (
         "trace",
         "--format",
-        "`trace` is for people; `stormglass export RUN --to jsonl` (or csv, mermaid, ..) is for programs",
+        "`trace` prints text; use `stormglass export RUN --to jsonl` (or csv, mermaid, ..) for machine-readable output",
     ),
     (
         "plot",
         "--why",
-        "`stormglass export RUN --to svg --why 9` draws what led to an event",
+        "`stormglass export RUN --to svg --why 9` draws the causal history of an event",
     ),
     (
         "view",
         "--to",
-        "`view` writes a page; `stormglass export RUN --to svg` (or png, mermaid, ..) is for other programs",
+        "`view` writes HTML; use `stormglass export RUN --to svg` (or png, mermaid, ..) for other formats",
     ),
 ];
 
-/// Says what is wrong with the arguments, and ends the program.
-pub fn refuse(error: clap::Error) -> ! {
+/// Prints a usage error, with a hint if there is one, and exits.
+pub fn exit_with_error(error: clap::Error) -> ! {
     let command = match error.get(ContextKind::InvalidSubcommand) {
         Some(ContextValue::String(command)) => command.as_str(),
         _ => "",
@@ -143,32 +144,32 @@ pub fn refuse(error: clap::Error) -> ! {
         text(ContextKind::InvalidArg),
         text(ContextKind::InvalidValue),
     );
-    let is_meant = |(command, wrong, _): &&(&str, &str, &str)| {
+    let matches_flag = |(command, wrong, _): &&(&str, &str, &str)| {
         usage.contains(&format!(" {command} ")) && flag == *wrong
     };
-    if let Some((.., told)) = FLAGS_MEANT.iter().find(is_meant) {
-        refused(told);
+    if let Some((.., hint)) = FLAG_HINTS.iter().find(matches_flag) {
+        exit_with_message(hint);
     }
     if flag.starts_with("--to") {
         match value {
-            "html" => refused("`stormglass view RUN` writes the page of a run"),
-            "text" | "txt" => refused("`stormglass trace RUN` prints a run as text"),
-            "zip" => refused("`stormglass bundle RUN` writes a run into one file"),
+            "html" => exit_with_message("`stormglass view RUN` writes the HTML trace viewer"),
+            "text" | "txt" => exit_with_message("`stormglass trace RUN` prints a run as text"),
+            "zip" => exit_with_message("`stormglass bundle RUN` writes a run into one file"),
             _ => (),
         }
     }
-    let Some((_, told)) = MEANT.iter().find(|(name, _)| *name == command) else {
+    let Some((_, hint)) = COMMAND_HINTS.iter().find(|(name, _)| *name == command) else {
         error.exit()
     };
-    refused(&format!("there is no command `{command}`: {told}"))
+    exit_with_message(&format!("unknown command `{command}`: {hint}"))
 }
 
-fn refused(error: &str) -> ! {
-    Out::new(Colour::Auto, false).complain(format_args!("error: {error}"));
+fn exit_with_message(error: &str) -> ! {
+    Console::new(ColorChoice::Auto, false).eprintln(format_args!("error: {error}"));
     exit(Exit::Usage.code())
 }
 
-/// The version of the program and of the meaning of a run: the same model version gives the same bytes.
+/// Returns the program version and the model version. Runs are identical within one model version.
 fn version() -> &'static str {
     static VERSION: LazyLock<String> = LazyLock::new(|| {
         format!(
@@ -179,150 +180,152 @@ fn version() -> &'static str {
     &VERSION
 }
 
-/// What to do.
+/// The subcommands.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Run scenarios: a verdict with reasons for each
+    /// Run scenarios, check their assertions and explain any violation
     #[command(arg_required_else_help = true)]
     Run(RunArgs),
-    /// Look for what breaks the expectations of scenarios, and make each failure small
+    /// Search for failures over many seeds and random faults, and shrink each one
     #[command(arg_required_else_help = true)]
     Check(CheckArgs),
-    /// Make a failing run small: leave only what it takes to fail
+    /// Shrink a failing run to a minimal scenario that reproduces it
     Shrink(ShrinkArgs),
-    /// Run every point of a grid of parameters, many times: a table, and how it grows
+    /// Run a scenario over a parameter grid, and tabulate how its metrics grow
     #[command(arg_required_else_help = true)]
     Sweep(SweepArgs),
-    /// Put the parts of a sweep together, and prove that nothing is missing or contradictory
+    /// Merge the shards of a sweep, and verify that they are complete and consistent
     #[command(arg_required_else_help = true)]
     Merge(MergeArgs),
-    /// Sweep several scenarios on the same axes and the same seeds, and draw them in one picture
+    /// Sweep several scenarios with the same parameters and seeds, and plot them together
     #[command(arg_required_else_help = true)]
     Compare(CompareArgs),
-    /// Draw the results of sweeps: a metric against a parameter, its distribution, or a map of two parameters
+    /// Plot sweep results as curves, distributions or heat maps
     #[command(arg_required_else_help = true)]
     Plot(PlotArgs),
-    /// Write the results of sweeps as one page with pictures and numbers
+    /// Write an HTML report of sweep results or of a directory of runs
     #[command(arg_required_else_help = true)]
     Report(ReportArgs),
-    /// Check scenario files without running them
+    /// Validate scenario files without running them
     #[command(arg_required_else_help = true)]
     Validate(ValidateArgs),
-    /// List what scenarios can use
+    /// List the available protocols, properties, faults, metrics and scenarios
     #[command(arg_required_else_help = true)]
     List(ListArgs),
-    /// Explain a run, an event of it, a field, an error code, a protocol, a property or a metric
+    /// Explain a run, an event or an error code, or search the reference
     #[command(arg_required_else_help = true)]
     Explain(ExplainArgs),
-    /// Print the report of a run again, without its reasons
+    /// Print the report of a saved run, without explanations
     Show(ShowArgs),
-    /// Tell whether a history that others have recorded is linearizable
+    /// Check a recorded operation history (Jepsen, Porcupine) for linearizability
     #[command(arg_required_else_help = true)]
-    Judge(JudgeArgs),
-    /// See a run: write a page that shows what happened, and why
+    #[command(name = "check-history")]
+    CheckHistory(CheckHistoryArgs),
+    /// Write an interactive HTML trace viewer for a run
     View(ViewArgs),
-    /// Say where two runs part
+    /// Find the first event at which two runs diverge
     #[command(arg_required_else_help = true)]
     Diff(DiffArgs),
-    /// Hand over a run: write one file that `run`, `view`, `explain` and `replay` take
+    /// Package a run as one file that `run`, `view`, `explain` and `replay` accept
     Bundle(BundleArgs),
-    /// Write a run for other programs: as a picture, a diagram, a timeline, packets or a table
+    /// Export a run as an image, sequence diagram, timeline, packet capture or table
     #[command(arg_required_else_help = true)]
     Export(ExportArgs),
     /// Print the trace of a run
     Trace(TraceArgs),
     /// Run the same protocols over real UDP sockets
     #[command(subcommand, arg_required_else_help = true)]
-    Udp(Udp),
-    /// Feed what was recorded of a real run to the same protocol again: every output must match
+    Udp(UdpCommand),
+    /// Replay the recording of a UDP run, and verify that every output matches
     Replay(ReplayArgs),
-    /// Make the keys of a cluster, and a list of its peers to fill in
+    /// Generate keys and a peer list template for a cluster
     #[command(arg_required_else_help = true)]
     Keygen(KeygenArgs),
-    /// Start something new
+    /// Create a scenario or a protocol crate from a template
     #[command(subcommand)]
-    New(New),
+    New(NewCommand),
     /// Print a completion script for a shell
     Completions {
-        /// The shell
+        /// Target shell
         shell: clap_complete::Shell,
     },
 }
 
-/// What every reader of scenarios takes.
+/// Command-line overrides of a scenario file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
-pub struct Overriding {
+pub struct OverrideArgs {
     /// Set a parameter: `-p n=10` (an expression over the parameters)
     #[arg(short, long = "param", value_name = "NAME=VALUE")]
     pub params: Vec<String>,
     /// Set any field: `--set network.loss=0.2`, `--set 'faults[0].node=5'`
     #[arg(long, value_name = "PATH=RON")]
     pub set: Vec<String>,
-    /// Leave out a fault, or another item of a list: `--without 'faults[1]'`; the others keep their numbers
+    /// Remove a fault or another list item: `--without 'faults[1]'`; the other items keep their indexes
     #[arg(long, value_name = "PATH")]
     pub without: Vec<String>,
-    /// The seed, in place of the file's
-    #[arg(long, value_name = "N", value_parser = whole_number::<u64>)]
+    /// Override the seed
+    #[arg(long, value_name = "N", value_parser = parse_integer::<u64>)]
     pub seed: Option<u64>,
-    /// The variant to run, in place of the scenario itself
+    /// Run this variant instead of the base scenario
     #[arg(long, value_name = "NAME", conflicts_with = "all_variants")]
     pub variant: Option<String>,
     /// Run the scenario and every variant
     #[arg(long)]
     pub all_variants: bool,
-    /// Add an expectation: `--expect 'messages <= 20'`
-    #[arg(long, value_name = "SENTENCE")]
+    /// Add an assertion: `--expect 'messages <= 20'`
+    #[arg(long, value_name = "ASSERTION")]
     pub expect: Vec<String>,
-    /// Judge a variant as if nothing were meant to break
+    /// Ignore `expect_violation`, so that expected violations fail the run
     #[arg(long)]
     pub no_expect_violation: bool,
-    /// How much to record
+    /// Level of detail of the trace
     #[arg(long, value_name = "LEVEL")]
-    pub trace: Option<Level>,
+    pub trace: Option<TraceLevelArg>,
 }
 
-/// How much to record of a run.
+/// Level of detail of a trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Level {
-    /// Nothing
+pub enum TraceLevelArg {
+    /// No trace
     Off,
-    /// Counts only
+    /// Counters only
     Summary,
     /// Requests, messages, deliveries, faults and marks
     Messages,
-    /// Timers and stable storage too
+    /// Also timers and stable storage
     Full,
 }
 
-impl Level {
-    /// The name in a scenario.
-    pub const fn word(self) -> &'static str {
+impl TraceLevelArg {
+    /// Returns the keyword that scenario files use.
+    pub const fn keyword(self) -> &'static str {
         match self {
-            Level::Off => "Off",
-            Level::Summary => "Summary",
-            Level::Messages => "Messages",
-            Level::Full => "Full",
+            TraceLevelArg::Off => "Off",
+            TraceLevelArg::Summary => "Summary",
+            TraceLevelArg::Messages => "Messages",
+            TraceLevelArg::Full => "Full",
         }
     }
 }
 
-/// Reads a time, for `value_parser`.
-pub fn time(text: &str) -> Result<Span, String> {
-    text.parse::<Span>()
+/// Parses a duration argument.
+pub fn parse_duration(text: &str) -> Result<SimDuration, String> {
+    text.parse::<SimDuration>()
         .map_err(|error| format!("{error} (units: ns us ms s min h)"))
 }
 
-/// Reads a size.
-pub fn size(text: &str) -> Result<u64, &'static str> {
-    read_bytes(text).ok_or("a size is due, as 512MiB (units: B KiB MiB GiB TiB)")
+/// Parses a size argument.
+pub fn parse_size(text: &str) -> Result<u64, &'static str> {
+    read_bytes(text).ok_or("expected a size, such as 512MiB (units: B KiB MiB GiB TiB)")
 }
 
-/// Reads a whole number from 1 on.
-pub fn above_zero(text: &str) -> Result<usize, &'static str> {
-    whole_number(text).and_then(|number| (number > 0).then_some(number).ok_or("at least 1"))
+/// Parses a positive integer.
+pub fn parse_positive(text: &str) -> Result<usize, &'static str> {
+    parse_integer(text)
+        .and_then(|number| (number > 0).then_some(number).ok_or("must be at least 1"))
 }
 
-/// Reads a whole number.
-pub fn whole_number<N: FromStr>(text: &str) -> Result<N, &'static str> {
-    text.parse().map_err(|_| "a whole number is due")
+/// Parses an integer.
+pub fn parse_integer<N: FromStr>(text: &str) -> Result<N, &'static str> {
+    text.parse().map_err(|_| "expected an integer")
 }

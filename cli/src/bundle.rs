@@ -1,4 +1,4 @@
-//! `stormglass bundle`: a run as one file, for others. What they read of it here says whether it is still the same run.
+//! `stormglass bundle`: packages a run as one file, and verifies bundles when they are read.
 
 use std::fs;
 use std::io;
@@ -6,91 +6,101 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use scenarios::bundle::{Versions, has_recordings, is_bundle, pack, unpack, versions_of};
-use scenarios::folder;
-use scenarios::folder::{Files, TraceFile};
-use scenarios::format::Trace as Level;
+use scenarios::format::TraceLevel as Level;
 use scenarios::format::{Overrides, read};
 use scenarios::json;
 use scenarios::registry::Registry;
 use scenarios::run::run_into;
-use scenarios::run::{Options, run};
-use scenarios::trace::Header;
+use scenarios::run::{RunOptions, run};
+use scenarios::run_directory;
+use scenarios::run_directory::{Files, TraceFile};
+use scenarios::trace::TraceHeader;
 use serde_json::Value;
-use sim_core::trace::{MODEL_VERSION, fingerprint_text};
+use sim_core::trace::{MODEL_VERSION, format_fingerprint};
 
-use crate::build::build;
+use crate::build_id::build_id;
+use crate::console::Console;
 use crate::exit::Exit;
 use crate::files;
-use crate::out::Out;
 use crate::plan::{program, quoted};
-use crate::screen::{self, RunName, RunReport};
-use crate::trace::refused;
-use crate::view::{folder_of, resolved};
+use crate::run_report::{self, RunName, RunReport};
+use crate::trace::classify_io_error;
+use crate::view::{load_resolved_scenario, run_dir_of};
 use crate::write::write_file;
 
-/// `stormglass bundle`
+/// Arguments of `stormglass bundle`.
 #[derive(Clone, Debug, Args)]
 pub struct BundleArgs {
-    /// A run folder, or `latest`
+    /// A run directory, or `latest`
     #[arg(default_value = "latest")]
     pub run: String,
-    /// Where it goes; else here, under the name of the run
+    /// Output file [default: named after the run, in the current directory]
     #[arg(short, long, value_name = "FILE.zip")]
     pub output: Option<PathBuf>,
-    /// Where run folders are
+    /// Directory of the run directories
     #[arg(long, value_name = "DIR", default_value = "runs")]
     pub runs: PathBuf,
-    /// Replace a file that is not from Stormglass
+    /// Overwrite a file that Stormglass did not create
     #[arg(long)]
     pub force: bool,
 }
 
-/// Writes a run with all that belongs to it into one file.
-pub fn bundle(out: Out, registry: &Registry, args: &BundleArgs) -> Exit {
-    match packed(registry, args) {
+/// Writes a run and all files that it needs into a bundle.
+pub fn bundle(out: Console, registry: &Registry, args: &BundleArgs) -> Exit {
+    match build_archive(registry, args) {
         Ok((path, bytes)) => write_file(out, &path, &bytes, args.force),
         Err((error, exit)) => {
-            out.complain(format_args!("error: {error}"));
+            out.eprintln(format_args!("error: {error}"));
             exit
         }
     }
 }
 
-fn packed(registry: &Registry, args: &BundleArgs) -> Result<(PathBuf, Vec<u8>), (String, Exit)> {
-    let (_, path) = folder::read(&args.runs, &args.run, folder::RESULT).map_err(refused)?;
-    let folder = folder_of(&args.runs, &path);
+fn build_archive(
+    registry: &Registry,
+    args: &BundleArgs,
+) -> Result<(PathBuf, Vec<u8>), (String, Exit)> {
+    let (_, path) = run_directory::read(&args.runs, &args.run, run_directory::RESULT)
+        .map_err(classify_io_error)?;
+    let dir = run_dir_of(&args.runs, &path);
     let output = args
         .output
         .clone()
-        .unwrap_or_else(|| format!("{}.zip", own_name(&args.runs, &folder)).into());
-    if output.extension().is_none_or(|ending| ending != "zip") {
-        let error = format!("{}: the name of a bundle ends in `.zip`", output.display());
+        .unwrap_or_else(|| format!("{}.zip", default_file_stem(&args.runs, &dir)).into());
+    if output
+        .extension()
+        .is_none_or(|extension| extension != "zip")
+    {
+        let error = format!(
+            "{}: a bundle's file name must end in `.zip`",
+            output.display()
+        );
         return Err((error, Exit::Usage));
     }
-    let path = folder.join(folder::RESOLVED);
-    let Some(scenario) = resolved(registry, &path) else {
-        let why = "this scenario cannot be read here (was it run by another program?)";
-        return Err((format!("{}: {why}", path.display()), Exit::Usage));
+    let path = dir.join(run_directory::RESOLVED);
+    let Some(scenario) = load_resolved_scenario(registry, &path) else {
+        let message = "cannot read this scenario (was it run by a program with other protocols?)";
+        return Err((format!("{}: {message}", path.display()), Exit::Usage));
     };
     let name = output.file_name().unwrap_or_default().to_string_lossy();
-    let again = format!("{} run {}", program(), quoted(&name));
+    let reproduce = format!("{} run {}", program(), quoted(&name));
     let versions = Versions {
         program: env!("CARGO_PKG_VERSION").to_owned(),
         model: MODEL_VERSION,
     };
     let packed = pack(
-        &folder,
+        &dir,
         &scenario,
-        &files::graphs(registry),
-        &again,
+        &files::library_sources(registry),
+        &reproduce,
         &versions,
     );
-    Ok((output, packed.map_err(refused)?))
+    Ok((output, packed.map_err(classify_io_error)?))
 }
 
-/// `split-lost-s1-3f05a3`, from the place of its folder.
-pub fn own_name(root: &Path, folder: &Path) -> String {
-    let parts = folder.strip_prefix(root).unwrap_or(folder).iter();
+/// Derives a name such as `split-lost-s1-3f05a3` from the path of a run directory.
+pub fn default_file_stem(root: &Path, dir: &Path) -> String {
+    let parts = dir.strip_prefix(root).unwrap_or(dir).iter();
     let parts: Vec<_> = parts.map(|part| part.to_string_lossy()).collect();
     let last = parts.len().saturating_sub(3);
     parts[last..].join("-")
@@ -100,118 +110,120 @@ pub fn own_name(root: &Path, folder: &Path) -> String {
 ///
 /// The stored report and trace are untrusted. If the fingerprints match, they are replaced with those
 /// of the re-execution. Otherwise it prints a warning that they are unverified.
-pub fn verify(out: Out, registry: &Registry, root: &Path, named: &str) {
-    let path = Path::new(named);
+pub fn verify(out: Console, registry: &Registry, root: &Path, run_name: &str) {
+    let path = Path::new(run_name);
     // The command itself reports a bundle that cannot be unpacked.
-    let Some(Ok(folder)) = is_bundle(path).then(|| unpack(root, path)) else {
+    let Some(Ok(dir)) = is_bundle(path).then(|| unpack(root, path)) else {
         return;
     };
-    if has_recordings(&folder) {
-        return out.complain(format_args!(
+    if has_recordings(&dir) {
+        return out.eprintln(format_args!(
             "warning: the stored report and trace are unverified; `{} replay {}` checks the recordings",
             program(),
-            quoted(named)
+            quoted(run_name)
         ));
     }
-    if tell(out, &folder, done_again(registry, &folder).as_deref())
-        && let Err(error) = regenerate(out, registry, &folder, named)
+    if report_fingerprint_match(out, &dir, rerun_fingerprint(registry, &dir).as_deref())
+        && let Err(error) = regenerate(out, registry, &dir, run_name)
     {
-        out.complain(format_args!(
+        out.eprintln(format_args!(
             "warning: the stored report and trace are unverified: {error}"
         ));
     }
 }
 
 /// Replaces the results in an unpacked bundle with those of a re-execution.
-fn regenerate(out: Out, registry: &Registry, folder: &Path, named: &str) -> io::Result<()> {
-    let path = folder.join(folder::RESOLVED);
-    let mut sources = files::graphs(registry);
+fn regenerate(out: Console, registry: &Registry, dir: &Path, run_name: &str) -> io::Result<()> {
+    let path = dir.join(run_directory::RESOLVED);
+    let mut sources = files::library_sources(registry);
     let file = sources.add(path.display().to_string(), fs::read_to_string(&path)?);
     let scenario = read(&sources, file, &Overrides::default(), registry.entries()).scenario;
     let scenario = scenario.ok_or_else(|| io::Error::other("the scenario cannot be read"))?;
     let traced = !matches!(scenario.trace, Level::Off | Level::Summary);
-    let header = Header::of(&scenario, screen::params(&scenario));
-    let create = || TraceFile::create(folder, Path::new(""), &header);
+    let header = TraceHeader::of(&scenario, run_report::params(&scenario));
+    let create = || TraceFile::create(dir, Path::new(""), &header);
     let mut trace = traced.then(create).transpose()?;
     let run = match &mut trace {
-        Some(trace) => run_into(&scenario, Options::default(), trace.sink()),
-        None => run(&scenario, Options::default()),
+        Some(trace) => run_into(&scenario, RunOptions::default(), trace.sink()),
+        None => run(&scenario, RunOptions::default()),
     };
-    let again = format!("{} run {}", program(), quoted(named));
+    let reproduce = format!("{} run {}", program(), quoted(run_name));
     let called = RunName {
-        name: quoted(named),
-        flag: String::new(),
+        name: quoted(run_name),
+        runs_flag: String::new(),
     };
     let report = RunReport {
         sources: &sources,
         scenario: &scenario,
         run: &run,
         traced,
-        again: &again,
-        called: &called,
-        twice: false,
-        wall: None,
-        time: "virtual time",
+        reproduce_command: &reproduce,
+        run_name: &called,
+        ran_twice: false,
+        wall_time: None,
+        time_label: "virtual time",
     };
     let files = Files {
         scenario: &scenario,
         id: PathBuf::new(),
-        result: &json::run(&sources, &scenario, &run, &again),
-        report: &report.screen(out.plain(), None),
+        result: &json::run(&sources, &scenario, &run, &reproduce),
+        report: &report.render(out.plain(), None),
         fingerprint: run.fingerprint,
         metrics: &run.metrics.all(),
         wall_ms: 0,
-        build: build(out),
+        build: build_id(out),
     };
-    folder::write_results(folder, &files, Ok(trace))?
+    run_directory::write_results(dir, &files, Ok(trace))?
         .no_trace
         .map_or(Ok(()), Err)
 }
 
-/// Says whether the run in this folder, which was handed over, has the same fingerprint here; `None` if it cannot be done here. True
-/// if it has. Of a real run a simulation says nothing: for that there is `replay`.
-pub fn tell(out: Out, folder: &Path, here: Option<&str>) -> bool {
-    if has_recordings(folder) {
+/// Reports and returns whether a re-execution matches a bundle's fingerprint. Returns false for a UDP run, which only
+/// `replay` can verify.
+pub fn report_fingerprint_match(out: Console, dir: &Path, actual: Option<&str>) -> bool {
+    if has_recordings(dir) {
         return false;
     }
-    let result = fs::read_to_string(folder.join(folder::RESULT)).unwrap_or_default();
+    let result = fs::read_to_string(dir.join(run_directory::RESULT)).unwrap_or_default();
     let result: Value = serde_json::from_str(&result).unwrap_or_default();
-    let there = result["fingerprint"].as_str().unwrap_or_default();
-    let by = match versions_of(folder) {
+    let stored = result["fingerprint"].as_str().unwrap_or_default();
+    let origin = match versions_of(dir) {
         Some(Versions { program, model }) => {
             format!(" (it was made by version {program}, model version {model})")
         }
         None => String::new(),
     };
-    match here {
-        Some(here) if here == there => out.note(format_args!(
-            "note: this program does the same run, fingerprint {here}"
+    match actual {
+        Some(actual) if actual == stored => out.note(format_args!(
+            "note: re-execution reproduces this run, fingerprint {actual}"
         )),
-        Some(here) => out.complain(format_args!(
-            "warning: this program does another run, fingerprint {here} instead of {there}{by}; the stored report and trace are unverified"
+        Some(actual) => out.eprintln(format_args!(
+            "warning: re-execution has the fingerprint {actual} instead of {stored}{origin}; the stored report and trace are unverified"
         )),
-        None => out.complain(format_args!(
-            "warning: this program cannot do this run{by}: the stored report and trace are unverified"
+        None => out.eprintln(format_args!(
+            "warning: this program cannot re-execute the run{origin}; the stored report and trace are unverified"
         )),
     }
-    here == Some(there)
+    actual == Some(stored)
 }
 
-/// The fingerprint that the run in a folder has here.
-pub fn done_again(registry: &Registry, folder: &Path) -> Option<String> {
-    let mut scenario = resolved(registry, &folder.join(folder::RESOLVED))?;
+/// Re-executes the run in a directory and returns its fingerprint.
+pub fn rerun_fingerprint(registry: &Registry, dir: &Path) -> Option<String> {
+    let mut scenario = load_resolved_scenario(registry, &dir.join(run_directory::RESOLVED))?;
     scenario.trace = Level::Off;
-    let options = Options {
-        without_reasons: true,
-        ..Options::default()
+    let options = RunOptions {
+        skip_explanations: true,
+        ..RunOptions::default()
     };
-    Some(fingerprint_text(run(&scenario, options).fingerprint))
+    Some(format_fingerprint(run(&scenario, options).fingerprint))
 }
 
-/// Scenario files, with those of bundles in their place: these are unpacked below `root`.
-pub fn scenarios_of(root: &Path, files: &[PathBuf]) -> Result<Vec<PathBuf>, (String, Exit)> {
+/// Replaces each bundle in a list of paths with its scenario file, unpacked below `root`.
+pub fn unpack_scenarios(root: &Path, files: &[PathBuf]) -> Result<Vec<PathBuf>, (String, Exit)> {
     let scenario = |file: &PathBuf| match is_bundle(file) {
-        true => Ok(unpack(root, file).map_err(refused)?.join(folder::RESOLVED)),
+        true => Ok(unpack(root, file)
+            .map_err(classify_io_error)?
+            .join(run_directory::RESOLVED)),
         false => Ok(file.clone()),
     };
     files.iter().map(scenario).collect()

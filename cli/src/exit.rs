@@ -2,42 +2,42 @@
 
 use scenarios::run::Verdict;
 
-/// How the program ends.
+/// The exit status of the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
-    /// Every expectation held, or the command did its job.
-    Held,
-    /// An expectation was violated.
+    /// All assertions held, or the command succeeded.
+    Success,
+    /// An assertion was violated.
     Violated,
-    /// Bad usage or bad scenario.
+    /// Invalid arguments or scenario.
     Usage,
-    /// A limit ended a run first, or something was never exercised.
+    /// A limit ended a run, or a property was never exercised.
     Inconclusive,
     /// Nothing to run.
-    Nothing,
+    NothingToRun,
     /// A protocol panicked.
     Panicked,
-    /// Two runs that should be equal were not.
+    /// Two runs with the same seed differed.
     Nondeterminism,
-    /// A bug of ours.
+    /// A bug in Stormglass.
     Internal,
-    /// File trouble.
+    /// An I/O error.
     Io,
-    /// The person at the keyboard had enough.
+    /// Interrupted by Ctrl-C.
     Interrupted,
-    /// Somebody sent SIGTERM.
+    /// Terminated by SIGTERM.
     Terminated,
 }
 
 impl Exit {
-    /// The number.
+    /// Returns the numeric exit code.
     pub const fn code(self) -> i32 {
         match self {
-            Exit::Held => 0,
+            Exit::Success => 0,
             Exit::Violated => 1,
             Exit::Usage => 2,
             Exit::Inconclusive => 3,
-            Exit::Nothing => 4,
+            Exit::NothingToRun => 4,
             Exit::Panicked => 5,
             Exit::Nondeterminism => 6,
             Exit::Internal => 70,
@@ -47,11 +47,11 @@ impl Exit {
         }
     }
 
-    /// Of several runs the worst counts. What could not be written is told whatever the verdict: it is not there to be looked at.
+    /// Returns the more severe status. An I/O error outranks any verdict, because its output is missing.
     pub fn worst(self, other: Exit) -> Exit {
         const ORDER: [Exit; 11] = [
-            Exit::Held,
-            Exit::Nothing,
+            Exit::Success,
+            Exit::NothingToRun,
             Exit::Inconclusive,
             Exit::Violated,
             Exit::Nondeterminism,
@@ -74,7 +74,7 @@ impl Exit {
 impl From<Verdict> for Exit {
     fn from(verdict: Verdict) -> Exit {
         match verdict {
-            Verdict::Pass => Exit::Held,
+            Verdict::Pass => Exit::Success,
             Verdict::Inconclusive => Exit::Inconclusive,
             Verdict::Fail => Exit::Violated,
             Verdict::Nondeterministic => Exit::Nondeterminism,

@@ -1,78 +1,82 @@
-//! `stormglass explain`: whatever a scenario or a screen names.
+//! `stormglass explain`: describes a run, an event or a name, and searches the reference for anything else.
+
+mod search;
 
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use scenarios::bundle::is_bundle;
-use scenarios::folder;
-use scenarios::format::{Code, Samples, Unit, similar};
+use scenarios::format::{Code, MetricKind, MetricUnit, similar};
 use scenarios::library::LibraryFile;
 use scenarios::marks;
 use scenarios::registry::Registry;
-use sim_core::kernel::property::Kind;
+use scenarios::run_directory;
+use sim_core::kernel::property::PropertyKind;
 use sim_core::trace::causes;
 
+use crate::console::{Console, wrapped};
 use crate::exit::Exit;
-use crate::fields::Reference;
 use crate::list;
-use crate::out::{Out, wrapped};
-use crate::saved::{self, ShowArgs};
-use crate::trace::{coloured, not_there, whole};
+use crate::reference::Reference;
+use crate::show::{self, ShowArgs};
+use crate::trace::{format_event, load_trace, missing_event_message};
 
-/// `stormglass explain`
+/// Arguments of `stormglass explain`.
 #[derive(Clone, Debug, Args)]
 pub struct ExplainArgs {
-    /// A run (`latest`, a folder, a bundle) or an event of it (`latest#19`), a field (`scenario.network.loss`), a code (`S110`), a protocol, a
-    /// property, a metric
+    /// A search term (`consensus`), a run (`latest`, a directory, a bundle), an event (`latest#19`), a field
+    /// (`scenario.network.loss`), an error code (`S110`), a protocol, a property or a metric
     pub what: String,
-    /// Where run folders are
-    #[arg(short, long, value_name = "DIR", default_value = "runs")]
+    /// Directory of the run directories
+    #[arg(long = "runs", value_name = "DIR", default_value = "runs")]
     pub out: PathBuf,
 }
 
-/// Explains whatever `args.what` names.
-pub fn explain(out: Out, registry: &Registry, args: &ExplainArgs) -> Exit {
-    let what = args.what.as_str();
-    let explained = if let Some((run, event)) = what.rsplit_once('#') {
-        event_of(out, args, run, event)
-    } else if what == "latest"
-        || is_bundle(Path::new(what))
-        || Path::new(what).join(folder::REPORT).exists()
+/// Prints the explanation of a query.
+pub fn explain(out: Console, registry: &Registry, args: &ExplainArgs) -> Exit {
+    let query = args.what.as_str();
+    let explained = if let Some((run, event)) = query.rsplit_once('#') {
+        explain_event(out, args, run, event)
+    } else if query == "latest"
+        || is_bundle(Path::new(query))
+        || Path::new(query).join(run_directory::REPORT).exists()
     {
-        saved::report(out, &run_of(args, what))
-    } else if let Some(code) = code(what) {
+        show::report(out, &show_args(args, query))
+    } else if let Some(code) = code(query) {
         code.map_err(|error| (error, Exit::Usage))
     } else {
-        named(registry, what).map_err(|error| (error, Exit::Usage))
+        explain_name(registry, query).map_err(|error| (error, Exit::Usage))
     };
     match explained {
         Ok(text) => {
-            out.answer(text);
-            Exit::Held
+            out.print(text);
+            Exit::Success
         }
         Err((error, exit)) => {
-            out.complain(format_args!("error: {error}"));
+            out.eprintln(format_args!("error: {error}"));
             exit
         }
     }
 }
 
-fn run_of(args: &ExplainArgs, run: &str) -> ShowArgs {
+fn show_args(args: &ExplainArgs, run: &str) -> ShowArgs {
     ShowArgs {
         run: run.to_owned(),
         out: args.out.clone(),
     }
 }
 
-/// An error code; none if `what` does not look like one.
-fn code(what: &str) -> Option<Result<String, String>> {
-    let number = what.strip_prefix(['S', 's', 'W', 'w'])?;
+/// Explains an error code. Returns `None` if the query does not look like one.
+fn code(query: &str) -> Option<Result<String, String>> {
+    let number = query.strip_prefix(['S', 's', 'W', 'w'])?;
     if number.is_empty() || !number.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
     }
-    let Ok(code) = what.parse::<Code>() else {
+    let Ok(code) = query.parse::<Code>() else {
         let known = Code::ALL.map(|code| code.to_string()).join(", ");
-        return Some(Err(format!("there is no code {what}; codes: {known}")));
+        return Some(Err(format!(
+            "unknown error code {query}; known codes: {known}"
+        )));
     };
     let about = code.explanation();
     let example = |text: &str| {
@@ -81,7 +85,7 @@ fn code(what: &str) -> Option<Result<String, String>> {
             .collect::<String>()
     };
     Some(Ok(format!(
-        "{code}: {}\n\n{}\n\nwrong\n{}right\n{}",
+        "{code}: {}\n\n{}\n\nincorrect\n{}correct\n{}",
         about.title,
         wrapped(about.text.split_whitespace(), 100),
         example(about.wrong),
@@ -89,37 +93,37 @@ fn code(what: &str) -> Option<Result<String, String>> {
     )))
 }
 
-/// The words of sentences in `expect`, and others that screens use.
-const WORDS: [(&str, &str); 15] = [
+/// Keywords of assertions and node sets, and terms that appear in reports.
+const TERMS: [(&str, &str); 15] = [
     (
         "Marked",
-        "`Crash(node: Marked(\"leader_elected\"), at: \"1s\")`: whoever has left this mark last when the fault strikes. \
-         `stormglass list marks` names all.",
+        "`Crash(node: Marked(\"leader_elected\"), at: \"1s\")`: the node that most recently recorded this mark \
+            when the fault fires. `stormglass list marks` lists all marks.",
     ),
-    ("First", "`node: First(3)`: the nodes 0, 1 and 2."),
+    ("First", "`node: First(3)`: nodes 0, 1 and 2."),
     (
         "Random",
-        "`node: Random(count: 2)`: two nodes, which the seed decides; `Random(fraction: 0.1)`: a tenth of all.",
+        "`node: Random(count: 2)`: two nodes chosen by the seed. `Random(fraction: 0.1)`: a tenth of the nodes.",
     ),
     (
         "always",
-        "`always no_duplication`: the property is never violated, as long as the run goes on.",
+        "`always no_duplication`: the safety property is never violated during the run.",
     ),
     (
         "eventually",
-        "`eventually agreement within 1s`: whatever is owed is done in time. See `within`.",
+        "`eventually agreement within 1s`: the liveness property is satisfied before its deadline. See `within`.",
     ),
     (
-        "undecided",
-        "What became of a sentence if the run ended before anybody could tell: something was still owed, or what the sentence is about \
-         never happened. A later end (`stop: (at: ..)`) or a workload that brings it about decides it. `check` shows the first run that \
-         was undecided, and the command that repeats it.",
+        "inconclusive",
+        "The result of an assertion that the run could not decide: an obligation was still pending when the run \
+            ended, or the property was never exercised. Extend the run (`stop: (at: ..)`) or the workload. `check` \
+            prints the first inconclusive run and the command that reproduces it.",
     ),
     (
         "chaos",
-        "`stormglass check FILE --chaos`: each run has other trouble, drawn from its number: crashes, restarts, partitions, pauses, \
-         delays, latecomers (a few single messages), losses, clocks, disks, traitors. Never more nodes are faulty than the protocol bears. \
-         `--run 7` does run 7 again. In a file, `faults: [Chaos()]` asks for the same.",
+        "`stormglass check FILE --chaos` injects random faults into each run, within the protocol's fault model: \
+            crashes, restarts, partitions, pauses, delays, reordering, message loss, clock faults, disk faults and \
+            Byzantine nodes. `--run 7` repeats run 7. In a file, `faults: [Chaos()]` has the same effect.",
     ),
     (
         "within",
@@ -131,117 +135,121 @@ const WORDS: [(&str, &str); 15] = [
     ),
     (
         "for",
-        "`for nodes [0, 2..=5]: always strong_accuracy` asks a property of these nodes only, and `for 90% of nodes: ..` of so many, \
-         whichever they are.",
+        "`for nodes [0, 2..=5]: always strong_accuracy` checks a property only for these nodes. `for 90% of nodes: \
+            ..` requires it for any 90% of the nodes.",
     ),
     (
         "sometimes",
-        "`sometimes relay_saved_a_node`: the mark is left, or the property has something to judge; else the run shows nothing of it \
-         and is inconclusive.",
+        "`sometimes relay_saved_a_node`: the mark is recorded, or the property is exercised, at least once. \
+            Otherwise the run is inconclusive.",
     ),
     (
         "where",
-        "`messages <= 20 where n == 5`: the sentence is asked only if this is true of the parameters.",
+        "`messages <= 20 where n == 5`: the assertion applies only if the parameters satisfy this condition.",
     ),
     (
         "after",
-        "`success_ratio after 20s >= 0.9`: the metric of what happened from then on. Of what describes a state, as `residue` does, \
-         its value at the end.",
+        "`success_ratio after 20s >= 0.9`: the metric over the part of the run after this time. For a metric that \
+            describes a state, such as `residue`, its final value.",
     ),
     (
         "before",
-        "`messages before 5s <= 100`: the metric of what happened until then.",
+        "`messages before 5s <= 100`: the metric over the part of the run before this time.",
     ),
     (
         "between",
-        "`messages between 5s and 10s <= 100`: the metric of what happened in that time.",
+        "`messages between 5s and 10s <= 100`: the metric over this interval.",
     ),
     (
         "recovery",
-        "`recovery(success_ratio >= 0.9) <= 3s`: within so long after the last trouble the metric is good again, and stays so. It is \
-         evaluated over windows of one tenth of that time. A window in which calls are pending and none completes is not recovered.",
+        "`recovery(success_ratio >= 0.9) <= 3s`: the condition holds again within this time after the last fault, \
+            and keeps holding. It is evaluated over windows of one tenth of that time. A window in which calls are \
+            pending and none completes is not recovered.",
     ),
 ];
 
-/// More fields of one name than this are not explained all together.
-const FIELDS_MAX: usize = 3;
+/// Maximum number of same-named fields that are explained in full.
+const MAX_FIELDS: usize = 3;
 
-/// A field, a protocol, a property or a metric.
-fn named(registry: &Registry, what: &str) -> Result<String, String> {
+/// Explains a field, protocol, property, metric or mark, or searches for the query if it names none.
+fn explain_name(registry: &Registry, query: &str) -> Result<String, String> {
     let reference = Reference::new(registry);
-    let full = format!("scenario.{what}");
-    let is_path = what == "scenario" || what.starts_with("scenario.");
-    let field = reference.explained(if is_path { what } else { &full });
+    let full = format!("scenario.{query}");
+    let is_path = query == "scenario" || query.starts_with("scenario.");
+    let field = reference.describe_path(if is_path { query } else { &full });
     let found: Vec<String> = [
         registry
             .entries()
             .iter()
-            .find(|entry| entry.about().name == what)
+            .find(|entry| entry.info().name == query)
             .map(|entry| list::protocol(*entry, &reference)),
-        properties(registry, what),
-        metric(registry, what),
-        mark(registry, what),
-        word(what),
+        properties(registry, query),
+        metric(registry, query),
+        mark(registry, query),
+        word(query),
         field,
     ]
     .into_iter()
     .flatten()
     .collect();
     if !found.is_empty() {
-        let mut told = found.join("\n");
-        if what.ends_with("expect") {
+        let mut text = found.join("\n");
+        if query.ends_with("expect") {
             let grammar = Code::S132.explanation().text;
-            told.push_str(&format!("\n{}\n", wrapped(grammar.split_whitespace(), 100)));
+            text.push_str(&format!("\n{}\n", wrapped(grammar.split_whitespace(), 100)));
         }
-        return Ok(told);
+        return Ok(text);
     }
-    // So is what can be chosen for a field: `Crash`, `LogNormal`.
-    let options = options(&reference, what);
+    // The name of an option is enough: `Crash`, `LogNormal`.
+    let options = options(&reference, query);
     if !options.is_empty() {
-        return Ok(options.join("\n") + &seen_in(registry, &reference, what));
+        return Ok(options.join("\n") + &example_scenarios(registry, &reference, query));
     }
-    // `loss` is enough, if not too many fields are called so.
-    let called = |path: &&str| path.rsplit('.').next() == Some(what);
+    // The last segment of a path is enough, unless many fields share it.
+    let called = |path: &&str| path.rsplit('.').next() == Some(query);
     let fields: Vec<String> = reference
         .paths()
         .filter(called)
         .filter(|path| reference.is_first(path))
-        .filter_map(|path| reference.explained(path))
+        .filter_map(|path| reference.describe_path(path))
         .collect();
-    if (1..=FIELDS_MAX).contains(&fields.len()) {
+    if (1..=MAX_FIELDS).contains(&fields.len()) {
         return Ok(fields.join("\n"));
     }
     if is_path {
-        let near = similar(what, reference.paths())
+        let near = similar(query, reference.paths())
             .map(|near| format!(" (did you mean `{near}`?)"))
             .unwrap_or_default();
         return Err(format!(
-            "a scenario has no field `{what}`{near}; `stormglass explain scenario` shows all"
+            "unknown scenario field `{query}`{near}; `stormglass explain scenario` lists all fields"
         ));
     }
-    let promises = list::promises(registry);
+    if let Some(results) = search::search(registry, &reference, query) {
+        return Ok(results);
+    }
+    let promises = list::property_listings(registry);
     let names = registry
         .entries()
         .iter()
-        .map(|entry| entry.about().name)
-        .chain(promises.iter().map(|promise| promise.about.name))
+        .map(|entry| entry.info().name)
+        .chain(promises.iter().map(|property| property.about.name))
         .chain(registry.metrics().into_iter().map(|about| about.name))
         .chain(reference.paths());
-    let near = similar(what, names)
+    let near = similar(query, names)
         .map(|near| format!(" (did you mean `{near}`?)"))
         .unwrap_or_default();
     Err(format!(
-        "there is nothing called `{what}`{near}\n  a field      scenario.network.loss\n  a code       S110\n  \
-         a protocol   EagerMulticast\n  a property   agreement, RB4\n  a metric     messages\n  \
-         a run        latest\n  an event     latest#19"
+        "nothing matches `{query}`{near}; try one of these:\n  a search term   consensus\n  a field         scenario.network.loss\n  \
+         an error code   S110\n  a protocol      EagerMulticast\n  a property      agreement, RB4\n  a metric        messages\n  \
+         a run           latest\n  an event        latest#19"
     ))
 }
 
-/// What may be chosen under this name, wherever that is; what is the same for several protocols is told once.
+/// Explains every option with this name. Identical options of several protocols are printed once.
 fn options(reference: &Reference, name: &str) -> Vec<String> {
     let mut told: Vec<(String, String, Vec<String>)> = Vec::new();
-    for path in reference.offered(name) {
-        let Some(text) = reference.explained(&path) else {
+    for path in reference.option_paths(name) {
+        let Some(text) = reference.describe_path(&path) else {
             continue;
         };
         let about = text.replacen(&path, "", 1);
@@ -260,17 +268,17 @@ fn options(reference: &Reference, name: &str) -> Vec<String> {
             true => text,
             false => {
                 let names = names.join(", ");
-                let names = wrapped(names.split(' '), 84).replace('\n', &format!("\n{:16}", ""));
-                format!("{text}\n  the same for  {names}\n")
+                let names = wrapped(names.split(' '), 84).replace('\n', &format!("\n{:12}", ""));
+                format!("{text}\n  also in   {names}\n")
             }
         }
     });
     told.collect()
 }
 
-/// The scenarios of the library that choose this, if it is something that only a few do.
-fn seen_in(registry: &Registry, reference: &Reference, name: &str) -> String {
-    let fields = reference.offered(name);
+/// Names the library scenarios that use this option, if there are at most two.
+fn example_scenarios(registry: &Registry, reference: &Reference, name: &str) -> String {
+    let fields = reference.option_paths(name);
     let fields = fields.iter().filter_map(|path| path.rsplit('.').nth(1));
     let written: Vec<String> = fields.map(|field| format!("{field}: {name}")).collect();
     let has = |text: &str| {
@@ -281,14 +289,15 @@ fn seen_in(registry: &Registry, reference: &Reference, name: &str) -> String {
     let files = registry.library().iter().filter(|file| has(file.text));
     let names: Vec<&str> = files.filter_map(LibraryFile::scenario).collect();
     match names.as_slice() {
-        [one] => format!("  see           the scenario {one}\n"),
-        [one, other] => format!("  see           the scenarios {one} and {other}\n"),
-        // What more choose is nothing special.
+        [one] => format!("  see       the scenario {one}\n"),
+        [one, other] => format!("  see       the scenarios {one} and {other}\n"),
+        // A common option needs no example.
         _ => String::new(),
     }
 }
 
-/// The properties of a name or a number. Books count the weaker consensus and register apart, whose numbers lead to the stronger.
+/// Explains the properties with this name or label. The labels of regular consensus and of the single-writer register
+/// resolve to their stronger variants.
 fn properties(registry: &Registry, name: &str) -> Option<String> {
     let upper = name.to_uppercase();
     let weaker = [("ONAR", "NNAR"), ("C", "UC")];
@@ -299,55 +308,55 @@ fn properties(registry: &Registry, name: &str) -> Option<String> {
             .ok()
             .map(|number| format!("{strong}{number}"))
     });
-    of_number(registry, name).or_else(|| of_number(registry, &stronger?))
+    properties_by_label(registry, name).or_else(|| properties_by_label(registry, &stronger?))
 }
 
-fn of_number(registry: &Registry, name: &str) -> Option<String> {
-    let told: Vec<String> = list::promises(registry)
+fn properties_by_label(registry: &Registry, name: &str) -> Option<String> {
+    let text: Vec<String> = list::property_listings(registry)
         .iter()
-        .filter(|promise| {
+        .filter(|property| {
             let numbered = |number: &&str| number.eq_ignore_ascii_case(name);
-            promise.about.name == name || promise.numbers.iter().any(numbered)
+            property.about.name == name || property.numbers.iter().any(numbered)
         })
-        .map(|promise| {
-            let (about, word) = (&promise.about, promise.word());
+        .map(|property| {
+            let (about, word) = (&property.about, property.operator());
             let (kind, within) = match about.kind {
-                Kind::Safety => ("safety", ""),
-                Kind::Liveness => ("liveness", " within 1s"),
+                PropertyKind::Safety => ("safety", ""),
+                PropertyKind::Liveness => ("liveness", " within 1s"),
             };
-            let numbers = match promise.numbers.as_slice() {
+            let numbers = match property.numbers.as_slice() {
                 [] => String::new(),
                 numbers => format!(" ({})", numbers.join(", ")),
             };
             format!(
-                "{}{numbers}, {kind}\n  {}\n  ask for it with   \"{word} {}{within}\"\n  of                {}\n",
+                "{}{numbers}, {kind}\n  {}\n  assertion   \"{word} {}{within}\"\n  protocols   {}\n",
                 about.name,
-                about.meaning,
+                about.description,
                 about.name,
-                promise.of.join(", ")
+                property.protocols.join(", ")
             )
         })
         .collect();
-    (!told.is_empty()).then(|| told.join("\n"))
+    (!text.is_empty()).then(|| text.join("\n"))
 }
 
-/// A word that is no name in a scenario.
-fn word(what: &str) -> Option<String> {
-    let (name, text) = WORDS.iter().find(|(name, _)| *name == what)?;
+/// Explains one of the [`TERMS`].
+fn word(query: &str) -> Option<String> {
+    let (name, text) = TERMS.iter().find(|(name, _)| *name == query)?;
     let text = wrapped(text.split_whitespace(), 96).replace('\n', "\n  ");
     let of = match *name {
-        "undecided" => "a word of reports",
+        "inconclusive" => "a result in reports",
         "chaos" => "a flag of `check`",
         "Marked" | "First" | "Random" => "a set of nodes",
-        _ => "a word of `expect`",
+        _ => "a keyword of assertions",
     };
     Some(format!("{name}, {of}\n  {text}\n"))
 }
 
-/// A mark and who leaves it.
+/// Explains a mark and lists the protocols that record it.
 fn mark(registry: &Registry, name: &str) -> Option<String> {
     let of_protocols = registry.entries().iter().flat_map(|entry| {
-        let of = entry.about().name;
+        let of = entry.info().name;
         entry.marks().iter().map(move |mark| (of, mark))
     });
     let common = marks::COMMON.iter().map(|mark| ("any protocol", mark));
@@ -355,44 +364,43 @@ fn mark(registry: &Registry, name: &str) -> Option<String> {
         .chain(common)
         .filter(|(_, mark)| mark.name == name)
         .collect();
-    let what = called.first()?.1.what;
+    let query = called.first()?.1.description;
     let of: Vec<&str> = called.iter().map(|(of, _)| *of).collect();
     let of = of.join(", ");
     Some(format!(
-        "{name}, a mark of {of}: {what}\n  ask for it with   \"sometimes {name}\"\n"
+        "{name}, a mark of {of}: {query}\n  assertion   \"sometimes {name}\"\n"
     ))
 }
 
-/// A metric.
+/// Explains a metric.
 fn metric(registry: &Registry, name: &str) -> Option<String> {
     let about = registry
         .metrics()
         .into_iter()
         .find(|about| about.name == name)?;
-    let (name, what) = (about.name, about.what);
-    if about.samples == Samples::Level {
+    let (name, query) = (about.name, about.description);
+    if about.kind == MetricKind::Gauge {
         let bound = match about.unit {
-            Unit::Size => "64KiB",
+            MetricUnit::Size => "64KiB",
             _ => "100",
         };
         return Some(format!(
-            "{name}, a number that rises and falls\n  {what}\n  ask for it with   \"max({name}) <= {bound}\", or with min or mean\n"
+            "{name}, a gauge\n  {query}\n  assertion   \"max({name}) <= {bound}\", or with min or mean\n"
         ));
     }
-    if about.samples == Samples::Many {
+    if about.kind == MetricKind::Distribution {
         return Some(format!(
-            "{name}, a metric of many samples\n  {what}\n  ask for it with   \"p99({name}) <= 100ms\"\n  \
-             or with           min, mean, max, p1 .. p99, p999: percentiles by nearest rank\n"
+            "{name}, a distribution\n  {query}\n  assertion   \"p99({name}) <= 100ms\"\n  statistics  min, mean, max, p1 .. p99, p999 (nearest-rank percentiles)\n"
         ));
     }
     Some(format!(
-        "{name}, a metric\n  {what}\n  ask for it with   \"{name} <= 100\"\n"
+        "{name}, a metric\n  {query}\n  assertion   \"{name} <= 100\"\n"
     ))
 }
 
-/// The causal story of one event, oldest first, and what the report says of a violation that it made.
-fn event_of(
-    out: Out,
+/// Returns the causal history of an event, oldest first, followed by the report of any violation that it caused.
+fn explain_event(
+    out: Console,
     args: &ExplainArgs,
     run: &str,
     event: &str,
@@ -400,23 +408,23 @@ fn event_of(
     let usage = |error| (error, Exit::Usage);
     let event: u64 = event
         .parse()
-        .map_err(|_| usage(format!("`{event}` is not the number of an event")))?;
-    let (header, trace, _) = whole(out, &args.out, run)?;
-    let past = causes::of(&trace, event);
+        .map_err(|_| usage(format!("`{event}` is not an event number")))?;
+    let (header, trace, _) = load_trace(out, &args.out, run)?;
+    let past = causes::causal_chain(&trace, event);
     if past.is_empty() {
-        return Err(usage(not_there(&trace, event)));
+        return Err(usage(missing_event_message(&trace, event)));
     }
-    let mut told = format!(
-        "{}  seed {}  why event {event} happened, oldest first, times in ms\n",
+    let mut text = format!(
+        "{}  seed {}  causal history of event {event}, oldest first, times in ms\n",
         header.name, header.seed
     );
     for record in past {
-        told.push_str(&format!(
+        text.push_str(&format!(
             "{:>6} {}\n",
             record.id,
-            coloured(out, &trace, record)
+            format_event(out, &trace, record)
         ));
     }
-    told.push_str(&saved::about_event(&run_of(args, run), event));
-    Ok(told)
+    text.push_str(&show::violations_at_event(&show_args(args, run), event));
+    Ok(text)
 }

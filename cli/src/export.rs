@@ -1,4 +1,4 @@
-//! `stormglass export`: a run as a file for other programs.
+//! `stormglass export`: converts a run to the formats of other tools.
 
 use std::fs::File;
 use std::io::{BufWriter, Write};
@@ -6,257 +6,271 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use scenarios::bundle::is_bundle;
-use scenarios::folder::{self, open_trace};
 use scenarios::registry::Registry;
-use scenarios::trace::Header;
-use sim_core::kernel::canonical::Fold;
+use scenarios::run_directory::{self, open_trace};
+use scenarios::trace::TraceHeader;
+use sim_core::kernel::canonical::StableHasher;
 use sim_core::trace::{
-    Record, Trace, causes, csv, dot, jsonl, mermaid, otlp, pcapng, perfetto, shiviz,
+    Trace, TraceEvent, causes, csv, dot, jsonl, mermaid, otlp, pcapng, perfetto, shiviz,
 };
-use viz::lanes::{self, Lanes};
+use viz::lanes::{self, SpaceTimeDiagram};
 
-use crate::build::tell_other;
-use crate::bundle::own_name;
+use crate::build_id::note_if_other_build;
+use crate::bundle::default_file_stem;
+use crate::console::Console;
+use crate::event_filter::EventFilter;
 use crate::exit::Exit;
-use crate::out::Out;
 use crate::plot::{PNG_SCALE, theme};
-use crate::saved::violations;
-use crate::selection::Selection;
-use crate::trace::{in_pieces, not_there, refused, whole};
-use crate::view::{folder_of, resolved, roles};
-use crate::write::may_write;
+use crate::show::violations;
+use crate::trace::{classify_io_error, load_trace, missing_event_message, stream_trace};
+use crate::view::{load_resolved_scenario, roles, run_dir_of};
+use crate::write::check_overwrite;
 
-/// `stormglass export`
+/// Arguments of `stormglass export`.
 #[derive(Clone, Debug, Args)]
 pub struct ExportArgs {
-    /// A run folder, a bundle, a trace file, or `latest`
+    /// A run directory, a bundle, a trace file, or `latest`
     #[arg(default_value = "latest")]
     pub run: String,
-    /// For which program
-    #[arg(long, value_name = "FORM")]
-    pub to: Form,
+    /// Output format
+    #[arg(long, value_name = "FORMAT")]
+    pub to: ExportFormat,
     #[command(flatten)]
-    pub selection: Selection,
-    /// All events; else a picture of a run that broke a promise shows what led to that
+    pub selection: EventFilter,
+    /// Export all events; by default, a diagram of a failed run shows only the causes of the violation
     #[arg(long, conflicts_with = "why")]
     pub all: bool,
-    /// Light letters on dark ground, for `svg` and `png`
+    /// Use a dark theme for `svg` and `png`
     #[arg(long)]
     pub dark: bool,
-    /// Where it goes, `-` for standard output; else here, under the name of the run
+    /// Output file, or `-` for standard output [default: named after the run]
     #[arg(short, long, value_name = "FILE")]
     pub output: Option<PathBuf>,
-    /// Where run folders are
+    /// Directory of the run directories
     #[arg(long, value_name = "DIR", default_value = "runs")]
     pub runs: PathBuf,
-    /// Replace a file that is not from Stormglass
+    /// Overwrite a file that Stormglass did not create
     #[arg(long)]
     pub force: bool,
 }
 
-/// What other programs read.
+/// An export format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Form {
-    /// A picture, for a paper, a slide or an issue
+pub enum ExportFormat {
+    /// A space-time diagram as a vector image
     Svg,
-    /// The same picture in dots
+    /// A space-time diagram as a bitmap
     Png,
-    /// A sequence diagram that Markdown draws, for a pull request or a wiki
+    /// A Mermaid sequence diagram, for Markdown
     Mermaid,
-    /// A graph of causes for Graphviz: `dot -Tsvg`
+    /// A causality graph for Graphviz: `dot -Tsvg`
     Dot,
     /// A timeline for ui.perfetto.dev
     Perfetto,
-    /// A diagram of processes with their vector clocks, for ShiViz
+    /// A log with vector clocks, for ShiViz
     Shiviz,
-    /// Messages as captured packets, for Wireshark
+    /// A packet capture, for Wireshark
     Pcapng,
-    /// Requests as traces and messages as spans, for Jaeger and what else reads OpenTelemetry
+    /// OpenTelemetry traces with one span per message, for Jaeger and similar tools
     Otlp,
-    /// One JSON object an event, times in integer nanoseconds
+    /// One JSON object per event, with times in nanoseconds
     Jsonl,
-    /// A table with a row an event
+    /// A table with one row per event
     Csv,
 }
 
-impl Form {
-    /// How the names of such files end.
-    const fn ending(self) -> &'static str {
+impl ExportFormat {
+    /// Returns the file extension.
+    const fn extension(self) -> &'static str {
         match self {
-            Form::Svg => "svg",
-            Form::Png => "png",
-            Form::Mermaid => "mmd",
-            Form::Dot => "dot",
-            Form::Perfetto => "perfetto.json",
-            Form::Shiviz => "shiviz.log",
-            Form::Pcapng => "pcapng",
-            Form::Otlp => "otlp.json",
-            Form::Jsonl => "jsonl",
-            Form::Csv => "csv",
+            ExportFormat::Svg => "svg",
+            ExportFormat::Png => "png",
+            ExportFormat::Mermaid => "mmd",
+            ExportFormat::Dot => "dot",
+            ExportFormat::Perfetto => "perfetto.json",
+            ExportFormat::Shiviz => "shiviz.log",
+            ExportFormat::Pcapng => "pcapng",
+            ExportFormat::Otlp => "otlp.json",
+            ExportFormat::Jsonl => "jsonl",
+            ExportFormat::Csv => "csv",
         }
     }
 
-    /// Is it for people, who see a few events and not thousands?
-    const fn is_picture(self) -> bool {
-        matches!(self, Form::Svg | Form::Png | Form::Mermaid | Form::Dot)
+    /// Returns whether the format is a diagram, which can show only a few events.
+    const fn is_diagram(self) -> bool {
+        matches!(
+            self,
+            ExportFormat::Svg | ExportFormat::Png | ExportFormat::Mermaid | ExportFormat::Dot
+        )
     }
 
     const fn is_text(self) -> bool {
-        !matches!(self, Form::Png | Form::Pcapng)
+        !matches!(self, ExportFormat::Png | ExportFormat::Pcapng)
     }
 }
 
-/// Writes a run for another program.
-pub fn export(out: Out, registry: &Registry, args: &ExportArgs) -> Exit {
-    // What is written event by event is read so, too, however long it is.
+/// Exports a run.
+pub fn export(out: Console, registry: &Registry, args: &ExportArgs) -> Exit {
+    // Streaming formats read the trace in chunks, so its length does not matter.
     let exported = match args.to {
-        Form::Jsonl | Form::Csv if args.selection.why.is_none() => event_by_event(out, args),
-        _ => at_once(out, registry, args),
+        ExportFormat::Jsonl | ExportFormat::Csv if args.selection.why.is_none() => {
+            export_streaming(out, args)
+        }
+        _ => export_loaded(out, registry, args),
     };
     match exported {
-        Ok(()) => Exit::Held,
+        Ok(()) => Exit::Success,
         Err((error, exit)) => {
-            out.complain(format_args!("error: {error}"));
+            out.eprintln(format_args!("error: {error}"));
             exit
         }
     }
 }
 
-fn event_by_event(out: Out, args: &ExportArgs) -> Result<(), (String, Exit)> {
-    let opened = open_trace(&args.runs, &args.run).map_err(refused)?;
-    tell_other(out, &opened.path);
+fn export_streaming(out: Console, args: &ExportArgs) -> Result<(), (String, Exit)> {
+    let opened = open_trace(&args.runs, &args.run).map_err(classify_io_error)?;
+    note_if_other_build(out, &opened.path);
     let mut target = Target::open(out, args, &opened.path)?;
-    target.write(head(args.to))?;
-    let (any, left_out) = in_pieces(
+    target.write(header_line(args.to))?;
+    let (any, unrecorded) = stream_trace(
         out,
         opened,
         &args.selection,
-        |rows, piece, record| row(rows, args.to, piece, record),
+        |rows, piece, record| write_row(rows, args.to, piece, record),
         |rows| target.write(rows.as_bytes()),
     )?;
-    tell(out, any, left_out);
+    note_omissions(out, any, unrecorded);
     target.finish()
 }
 
-fn at_once(out: Out, registry: &Registry, args: &ExportArgs) -> Result<(), (String, Exit)> {
-    let (header, mut trace, path) = whole(out, &args.runs, &args.run)?;
-    let scenario = resolved(
+fn export_loaded(
+    out: Console,
+    registry: &Registry,
+    args: &ExportArgs,
+) -> Result<(), (String, Exit)> {
+    let (header, mut trace, path) = load_trace(out, &args.runs, &args.run)?;
+    let scenario = load_resolved_scenario(
         registry,
-        &folder_of(&args.runs, &path).join(folder::RESOLVED),
+        &run_dir_of(&args.runs, &path).join(run_directory::RESOLVED),
     );
     trace.roles = roles(scenario.as_ref());
     let (events, title) = events(out, args, &header, &trace)?;
-    let shown: Vec<&Record> = events
+    let selected: Vec<&TraceEvent> = events
         .into_iter()
-        .filter(|record| args.selection.takes(&trace, record))
+        .filter(|record| args.selection.matches(&trace, record))
         .collect();
-    let bytes = rendered(out, args, &header, &trace, &shown, title)?;
+    let bytes = render(out, args, &header, &trace, &selected, title)?;
     let mut target = Target::open(out, args, &path)?;
     target.write(&bytes)?;
-    tell(out, !shown.is_empty(), trace.left_out);
+    note_omissions(out, !selected.is_empty(), trace.left_out);
     target.finish()
 }
 
-/// What there is to choose from, and what that is: a causal past, or all.
+/// Returns the candidate events and their description: a causal history, or the whole run.
 fn events<'t>(
-    out: Out,
+    out: Console,
     args: &ExportArgs,
-    header: &Header,
+    header: &TraceHeader,
     trace: &'t Trace,
-) -> Result<(Vec<&'t Record>, String), (String, Exit)> {
+) -> Result<(Vec<&'t TraceEvent>, String), (String, Exit)> {
     let violations = violations(&args.runs, &args.run);
     let first = violations.iter().map(|violation| violation.event);
     let first = first
-        .filter(|event| args.to.is_picture() && !args.all && trace.get(*event).is_some())
+        .filter(|event| args.to.is_diagram() && !args.all && trace.get(*event).is_some())
         .min();
     let Some(event) = args.selection.why.or(first) else {
         return Ok((trace.records.iter().collect(), header.name.clone()));
     };
     if trace.get(event).is_none() {
-        return Err((not_there(trace, event), Exit::Usage));
+        return Err((missing_event_message(trace, event), Exit::Usage));
     }
     if args.selection.why.is_none() {
-        out.note("note: this shows why a promise was broken (--all shows the whole run)");
+        out.note("note: this shows the causes of the violation (--all shows the whole run)");
     }
-    let made = violations
+    let matching = violations
         .iter()
         .filter(|violation| violation.event == event);
-    let told = made.flat_map(|violation| violation.told.iter().copied());
-    let mut past: Vec<&Record> = [event]
+    let related = matching.flat_map(|violation| violation.related.iter().copied());
+    let mut history: Vec<&TraceEvent> = [event]
         .into_iter()
-        .chain(told)
-        .flat_map(|event| causes::of(trace, event))
+        .chain(related)
+        .flat_map(|event| causes::causal_chain(trace, event))
         .collect();
-    past.sort_by_key(|record| record.id);
-    past.dedup_by_key(|record| record.id);
-    Ok((past, format!("{}: what led to event {event}", header.name)))
+    history.sort_by_key(|record| record.id);
+    history.dedup_by_key(|record| record.id);
+    Ok((
+        history,
+        format!("{}: causal history of event {event}", header.name),
+    ))
 }
 
-fn rendered(
-    out: Out,
+fn render(
+    out: Console,
     args: &ExportArgs,
-    header: &Header,
+    header: &TraceHeader,
     trace: &Trace,
-    shown: &[&Record],
+    selected: &[&TraceEvent],
     title: String,
 ) -> Result<Vec<u8>, (String, Exit)> {
-    let count = shown.len();
-    let few = "choose some with --why, --nodes, --kinds, --from and --until, or see all with `stormglass view`";
-    let too_many = |most: &str| {
-        let error = format!("{count} events are too many for {most}: {few}");
+    let count = selected.len();
+    let hint =
+        "filter them with --why, --nodes, --kinds, --from and --until, or use `stormglass view`";
+    let too_many = |limit: &str| {
+        let error = format!("{count} events are too many for {limit}: {hint}");
         Err((error, Exit::Usage))
     };
     let text = match args.to {
-        Form::Svg | Form::Png if count > lanes::EVENTS_MAX => {
-            return too_many(&format!(
-                "a picture, which has room for {}",
-                lanes::EVENTS_MAX
-            ));
+        ExportFormat::Svg | ExportFormat::Png if count > lanes::EVENTS_MAX => {
+            return too_many(&format!("an image, which fits {}", lanes::EVENTS_MAX));
         }
-        Form::Svg | Form::Png => {
-            let events = shown.to_vec();
-            let picture = Lanes {
+        ExportFormat::Svg | ExportFormat::Png => {
+            let events = selected.to_vec();
+            let diagram = SpaceTimeDiagram {
                 title,
                 trace,
                 events,
             };
-            if args.to == Form::Png {
-                return Ok(picture.png(theme(args.dark), PNG_SCALE));
+            if args.to == ExportFormat::Png {
+                return Ok(diagram.png(theme(args.dark), PNG_SCALE));
             }
-            picture.svg(theme(args.dark))
+            diagram.svg(theme(args.dark))
         }
-        Form::Mermaid => {
-            let text = mermaid::render(trace, shown);
+        ExportFormat::Mermaid => {
+            let text = mermaid::render(trace, selected);
             if text.len() > mermaid::BYTES_MAX {
-                return too_many("Mermaid, which draws no longer text");
+                return too_many("Mermaid's text limit");
             }
             text
         }
-        Form::Dot => {
-            slow(out, "Graphviz takes minutes for", count, dot::EVENTS_MAX);
-            dot::render(trace, shown)
-        }
-        Form::Shiviz => {
-            slow(
+        ExportFormat::Dot => {
+            note_if_too_many(
                 out,
-                "ShiViz draws no clear picture of",
+                "Graphviz takes minutes to lay out",
                 count,
-                shiviz::EVENTS_MAX,
+                dot::EVENTS_MAX,
             );
-            let of = |record: &Record| shown.binary_search_by_key(&record.id, |one| one.id).is_ok();
-            shiviz::render(trace, of)
+            dot::render(trace, selected)
         }
-        Form::Perfetto => perfetto::render(trace, shown),
-        Form::Pcapng => return Ok(pcapng::render(trace, shown)),
-        Form::Otlp => {
-            let mut run = Fold::default();
-            run.bytes(format!("{header:?}").as_bytes());
-            otlp::render(trace, shown, run.digest())
+        ExportFormat::Shiviz => {
+            note_if_too_many(out, "ShiViz cannot clearly show", count, shiviz::EVENTS_MAX);
+            let is_selected = |record: &TraceEvent| {
+                selected
+                    .binary_search_by_key(&record.id, |one| one.id)
+                    .is_ok()
+            };
+            shiviz::render(trace, is_selected)
         }
-        Form::Jsonl | Form::Csv => {
-            let mut rows = String::from_utf8_lossy(head(args.to)).into_owned();
-            for record in shown {
-                row(&mut rows, args.to, trace, record);
+        ExportFormat::Perfetto => perfetto::render(trace, selected),
+        ExportFormat::Pcapng => return Ok(pcapng::render(trace, selected)),
+        ExportFormat::Otlp => {
+            let mut run = StableHasher::default();
+            run.write_bytes(format!("{header:?}").as_bytes());
+            otlp::render(trace, selected, run.finish())
+        }
+        ExportFormat::Jsonl | ExportFormat::Csv => {
+            let mut rows = String::from_utf8_lossy(header_line(args.to)).into_owned();
+            for record in selected {
+                write_row(&mut rows, args.to, trace, record);
             }
             rows
         }
@@ -264,96 +278,96 @@ fn rendered(
     Ok(text.into_bytes())
 }
 
-fn slow(out: Out, why: &str, count: usize, most: usize) {
-    if count > most {
+fn note_if_too_many(out: Console, problem: &str, count: usize, limit: usize) {
+    if count > limit {
         out.note(format_args!(
-            "note: {why} {count} events (--why, --nodes, --kinds, --from and --until choose some)"
+            "note: {problem} {count} events (filter them with --why, --nodes, --kinds, --from and --until)"
         ));
     }
 }
 
-/// What stands above the rows.
-const fn head(form: Form) -> &'static [u8] {
-    match form {
-        Form::Csv => csv::HEAD.as_bytes(),
+/// Returns the header of the output.
+const fn header_line(format: ExportFormat) -> &'static [u8] {
+    match format {
+        ExportFormat::Csv => csv::HEADER.as_bytes(),
         _ => b"",
     }
 }
 
-fn row(rows: &mut String, form: Form, trace: &Trace, record: &Record) {
+fn write_row(rows: &mut String, format: ExportFormat, trace: &Trace, record: &TraceEvent) {
     // Writing to a String cannot fail.
-    let _ = match form {
-        Form::Csv => csv::write(rows, trace, record),
+    let _ = match format {
+        ExportFormat::Csv => csv::write(rows, trace, record),
         _ => jsonl::write(rows, trace, record).map(|()| rows.push('\n')),
     };
 }
 
-/// Says what is not in the file.
-fn tell(out: Out, any: bool, left_out: u64) {
+/// Prints a note about events that the export lacks.
+fn note_omissions(out: Console, any: bool, unrecorded: u64) {
     if !any {
         out.note("note: no event matches");
     }
-    if left_out > 0 {
+    if unrecorded > 0 {
         out.note(format_args!(
-            "note: {left_out} more events were not recorded (`stormglass run --trace full` records all)"
+            "note: {unrecorded} more events were not recorded (`stormglass run --trace full` records all)"
         ));
     }
 }
 
-/// Where an export goes.
+/// The destination of an export.
 enum Target {
-    Screen(Out),
-    File(Out, BufWriter<File>, PathBuf),
+    Stdout(Console),
+    File(Console, BufWriter<File>, PathBuf),
 }
 
 impl Target {
-    /// `trace` is where the run was read from.
-    fn open(out: Out, args: &ExportArgs, trace: &Path) -> Result<Target, (String, Exit)> {
+    /// Opens the destination. `trace` is the path of the exported trace.
+    fn open(out: Console, args: &ExportArgs, trace: &Path) -> Result<Target, (String, Exit)> {
         let path = args.output.clone();
-        let path = path.unwrap_or_else(|| own_place(args, trace));
+        let path = path.unwrap_or_else(|| default_output(args, trace));
         if path.as_os_str() == "-" {
             if out.is_terminal() && !args.to.is_text() {
-                let error = "this is not for a terminal: name a file (`-o FILE`)";
+                let error = "cannot write this format to a terminal; use `-o FILE`";
                 return Err((error.to_owned(), Exit::Usage));
             }
-            return Ok(Target::Screen(out));
+            return Ok(Target::Stdout(out));
         }
-        may_write(&path, args.force)?;
-        let file = File::create(&path).map_err(|error| failed(&path, &error))?;
+        check_overwrite(&path, args.force)?;
+        let file = File::create(&path).map_err(|error| io_failure(&path, &error))?;
         Ok(Target::File(out, BufWriter::new(file), path))
     }
 
     fn write(&mut self, bytes: &[u8]) -> Result<(), (String, Exit)> {
         match self {
-            Target::Screen(out) => {
-                out.bytes(bytes);
+            Target::Stdout(out) => {
+                out.write_bytes(bytes);
                 Ok(())
             }
-            Target::File(_, file, path) => {
-                file.write_all(bytes).map_err(|error| failed(path, &error))
-            }
+            Target::File(_, file, path) => file
+                .write_all(bytes)
+                .map_err(|error| io_failure(path, &error)),
         }
     }
 
     fn finish(self) -> Result<(), (String, Exit)> {
         if let Target::File(out, mut file, path) = self {
-            file.flush().map_err(|error| failed(&path, &error))?;
-            out.answer(format_args!("saved  {}\n", path.display()));
+            file.flush().map_err(|error| io_failure(&path, &error))?;
+            out.print(format_args!("saved      {}\n", path.display()));
         }
         Ok(())
     }
 }
 
-fn failed(path: &Path, error: &std::io::Error) -> (String, Exit) {
+fn io_failure(path: &Path, error: &std::io::Error) -> (String, Exit) {
     (format!("{}: {error}", path.display()), Exit::Io)
 }
 
-/// `split-lost-s1-3f05a3.svg`, after the run; after the file, if that was read.
-fn own_place(args: &ExportArgs, trace: &Path) -> PathBuf {
-    let asked = Path::new(&args.run);
-    let name = match asked.file_stem() {
-        Some(stem) if asked.is_file() || is_bundle(asked) => stem.to_string_lossy().into_owned(),
-        _ => own_name(&args.runs, &folder_of(&args.runs, trace)),
+/// Returns the default file name, such as `split-lost-s1-3f05a3.svg`.
+fn default_output(args: &ExportArgs, trace: &Path) -> PathBuf {
+    let input = Path::new(&args.run);
+    let name = match input.file_stem() {
+        Some(stem) if input.is_file() || is_bundle(input) => stem.to_string_lossy().into_owned(),
+        _ => default_file_stem(&args.runs, &run_dir_of(&args.runs, trace)),
     };
-    format!("{name}.{}", args.to.ending()).into()
+    format!("{name}.{}", args.to.extension()).into()
 }

@@ -8,43 +8,43 @@ use scenarios::format::{Sources, similar};
 use scenarios::library::LibraryFile;
 use scenarios::registry::Registry;
 
-/// Beside a scenario is a folder for its failures. So ends its name.
-pub const FAILURES: &str = "failures";
-/// A scenario larger than this is refused unread.
-const BYTES_MAX: u64 = 64 << 20;
+/// Suffix of the directory that holds a scenario's minimized failures.
+pub const FAILURES_EXTENSION: &str = "failures";
+/// Maximum size of a scenario file.
+const MAX_FILE_SIZE: u64 = 64 << 20;
 
-/// The scenario files that `paths` name: files as they are, folders with everything in them that ends in `.ron`, in
-/// the order of their names, and scenarios of the library. The same file counts once.
+/// Expands `paths` to scenario files. Directories are searched recursively in name order, library names are resolved,
+/// and duplicates are removed.
 ///
 /// # Errors
-/// What could not be read, with its path.
+/// Returns a message with the path that could not be read.
 pub fn find(registry: &Registry, paths: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
     let mut found = Vec::new();
     for path in paths {
         if path.is_dir() {
             walk(path, &mut found)?
         } else {
-            let inside = in_library(registry, path).filter(|_| !path.exists());
-            found.push(inside.map_or_else(|| path.clone(), |file| file.path.into()));
+            let library_file = in_library(registry, path).filter(|_| !path.exists());
+            found.push(library_file.map_or_else(|| path.clone(), |file| file.path.into()));
         }
     }
-    let mut once = Vec::with_capacity(found.len());
+    let mut unique = Vec::with_capacity(found.len());
     for path in found {
-        if !once.contains(&path) {
-            once.push(path);
+        if !unique.contains(&path) {
+            unique.push(path);
         }
     }
-    Ok(once)
+    Ok(unique)
 }
 
-/// The scenario of the library that is called so.
+/// Returns the built-in scenario with this name.
 pub fn in_library<'a>(registry: &'a Registry, path: &Path) -> Option<&'a LibraryFile> {
-    let asked = path.to_str()?;
-    registry.library().iter().find(|file| file.is_called(asked))
+    let name = path.to_str()?;
+    registry.library().iter().find(|file| file.is_called(name))
 }
 
-/// The graphs of the library, which its scenarios find beside them.
-pub fn graphs(registry: &Registry) -> Sources {
+/// Returns the data files of the built-in scenarios.
+pub fn library_sources(registry: &Registry) -> Sources {
     let mut sources = Sources::new();
     let files = registry.library().iter();
     for graph in files.filter(|file| file.scenario().is_none()) {
@@ -53,72 +53,77 @@ pub fn graphs(registry: &Registry) -> Sources {
     sources
 }
 
-/// What to say of paths that name no scenario.
-pub fn none_in(paths: &[PathBuf]) -> String {
+/// Returns the message for paths that contain no scenario.
+pub fn no_scenarios_message(paths: &[PathBuf]) -> String {
     let paths: Vec<String> = paths
         .iter()
         .map(|path| path.display().to_string())
         .collect();
-    format!("there is no scenario file (*.ron) in {}", paths.join(", "))
+    format!("no scenario files (*.ron) found in {}", paths.join(", "))
 }
 
-fn walk(folder: &Path, found: &mut Vec<PathBuf>) -> Result<(), String> {
-    let trouble = |error: io::Error| format!("{}: {error}", folder.display());
-    let entries: Result<Vec<_>, _> = fs::read_dir(folder).map_err(trouble)?.collect();
+fn walk(dir: &Path, found: &mut Vec<PathBuf>) -> Result<(), String> {
+    let with_path = |error: io::Error| format!("{}: {error}", dir.display());
+    let entries: Result<Vec<_>, _> = fs::read_dir(dir).map_err(with_path)?.collect();
     let mut paths: Vec<PathBuf> = entries
-        .map_err(trouble)?
+        .map_err(with_path)?
         .into_iter()
         .map(|entry| entry.path())
         .collect();
-    // The order of a folder is the file system's; this one is ours.
+    // Sort, because directory order depends on the file system.
     paths.sort();
     for path in paths {
-        // What a link points to is elsewhere, perhaps above; what a run resolved is not part of a library.
+        // Symbolic links can form cycles, and the resolved scenarios of runs are not inputs.
         let resolved = path
             .file_name()
-            .is_some_and(|name| name == scenarios::folder::RESOLVED);
+            .is_some_and(|name| name == scenarios::run_directory::RESOLVED);
         if path.is_symlink() || resolved {
             continue;
         } else if path.is_dir() {
-            // The failures of a scenario are not scenarios of their own: `check` runs them with it. Who wants them names their folder.
-            if path.extension().is_some_and(|ending| ending == FAILURES) {
+            // `check` runs saved failures with their scenario, so they are skipped unless their directory is named.
+            if path
+                .extension()
+                .is_some_and(|extension| extension == FAILURES_EXTENSION)
+            {
                 continue;
             }
             walk(&path, found)?;
-        } else if path.extension().is_some_and(|ending| ending == "ron") {
+        } else if path.extension().is_some_and(|extension| extension == "ron") {
             found.push(path);
         }
     }
     Ok(())
 }
 
-/// The text of a file, of a scenario of the library if there is no such file, or of standard input for `-`.
+/// Reads a file, a built-in scenario if no such file exists, or standard input for `-`.
 ///
 /// # Errors
-/// What went wrong, with the path, and whether it is the file's fault (`Content`) or the system's.
-pub fn text(registry: &Registry, path: &Path) -> Result<String, ReadError> {
+/// Returns `Content` for an invalid file and `System` for an I/O error.
+pub fn read_scenario(registry: &Registry, path: &Path) -> Result<String, ReadError> {
     let mut bytes = Vec::new();
     let name = path.display();
     let read = if path.as_os_str() == "-" {
         io::stdin()
             .lock()
-            .take(BYTES_MAX + 1)
+            .take(MAX_FILE_SIZE + 1)
             .read_to_end(&mut bytes)
     } else {
-        fs::File::open(path).and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut bytes))
+        fs::File::open(path).and_then(|file| file.take(MAX_FILE_SIZE + 1).read_to_end(&mut bytes))
     };
     match (read, in_library(registry, path)) {
         (Ok(_), _) => (),
-        (Err(error), inside) if error.kind() == io::ErrorKind::NotFound => {
-            let absent = || ReadError::Content(absent(registry, path));
-            return inside.map(|file| file.text.to_owned()).ok_or_else(absent);
+        (Err(error), library_file) if error.kind() == io::ErrorKind::NotFound => {
+            let absent = || ReadError::Content(not_found_message(registry, path));
+            return library_file
+                .map(|file| file.text.to_owned())
+                .ok_or_else(absent);
         }
         (Err(error), _) => return Err(ReadError::System(format!("{name}: {error}"))),
     }
-    if bytes.len() as u64 > BYTES_MAX {
+    if bytes.len() as u64 > MAX_FILE_SIZE {
         return Err(ReadError::Content(format!(
             "{name}: larger than {} MiB",
-            BYTES_MAX >> 20
+            MAX_FILE_SIZE >> 20
         )));
     }
     String::from_utf8(bytes).map_err(|error| {
@@ -138,17 +143,17 @@ pub fn text(registry: &Registry, path: &Path) -> Result<String, ReadError> {
             .count()
             + 1;
         ReadError::Content(format!(
-            "{name}:{line}:{column}: this is not text in UTF-8 (save the file as UTF-8)"
+            "{name}:{line}:{column}: invalid UTF-8 (save the file as UTF-8)"
         ))
     })
 }
 
-/// What to say where there is neither a file nor a scenario of the library.
-fn absent(registry: &Registry, path: &Path) -> String {
+/// Returns the message for a name that is neither a file nor a built-in scenario.
+fn not_found_message(registry: &Registry, path: &Path) -> String {
     let name = path.display().to_string();
-    let with_ending = format!("{name}.ron");
-    if Path::new(&with_ending).is_file() {
-        return format!("{name}: there is no such file (did you mean `{with_ending}`?)");
+    let with_extension = format!("{name}.ron");
+    if Path::new(&with_extension).is_file() {
+        return format!("{name}: there is no such file (did you mean `{with_extension}`?)");
     }
     let files = registry.library().iter();
     let scenarios: Vec<_> = files.filter_map(LibraryFile::scenario).collect();
@@ -163,18 +168,20 @@ fn absent(registry: &Registry, path: &Path) -> String {
     if scenarios.is_empty() || name.contains(['.', '/']) {
         return format!("{name}: there is no such file");
     }
-    let near = similar(&name, scenarios);
-    let near = near.map_or_else(String::new, |near| format!(" (did you mean `{near}`?)"));
+    let suggestion = similar(&name, scenarios);
+    let suggestion = suggestion.map_or_else(String::new, |suggestion| {
+        format!(" (did you mean `{suggestion}`?)")
+    });
     format!(
-        "{name}: there is no such file or scenario{near}; `stormglass list scenarios` prints all"
+        "{name}: there is no such file or scenario{suggestion}; see `stormglass list scenarios`"
     )
 }
 
-/// Why a file could not be read.
+/// An error while reading a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReadError {
-    /// It is not what it should be: exit 2.
+    /// The content is invalid (exit code 2).
     Content(String),
-    /// The system would not: exit 74.
+    /// An I/O error (exit code 74).
     System(String),
 }

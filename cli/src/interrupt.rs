@@ -10,15 +10,15 @@ use std::time::Duration;
 use signal_hook::consts::SIGINT;
 use signal_hook::flag;
 
+use crate::console::{ColorChoice, Console};
 use crate::exit::Exit;
-use crate::out::{Colour, Out};
 
-/// How often the flag is checked. Windows has no way to block until `signal-hook` sees a signal.
+/// Polling interval for the flag. Windows has no way to block until `signal-hook` receives a signal.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 static LISTENING: Once = Once::new();
 static RECEIVED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
-static ASKED: AtomicBool = AtomicBool::new(false);
+static REQUESTED: AtomicBool = AtomicBool::new(false);
 
 /// Installs the Ctrl-C handler. With `immediately`, the first Ctrl-C already exits.
 pub fn listen(immediately: bool) {
@@ -38,23 +38,23 @@ fn watch(immediately: bool) {
     while !RECEIVED.load(Ordering::Relaxed) {
         thread::park_timeout(POLL_INTERVAL);
     }
-    let out = Out::new(Colour::Never, false);
+    let out = Console::new(ColorChoice::Never, false);
     if immediately {
-        out.complain("interrupted");
+        out.eprintln("interrupted");
         exit(Exit::Interrupted.code());
     }
-    out.complain("interrupted: finishing this run; Ctrl-C again ends it");
-    ASKED.store(true, Ordering::Relaxed);
+    out.eprintln("interrupted: finishing this run; press Ctrl-C again to abort");
+    REQUESTED.store(true, Ordering::Relaxed);
 }
 
 /// Returns true once Ctrl-C has been pressed.
-pub fn asked() -> bool {
-    ASKED.load(Ordering::Relaxed)
+pub fn is_requested() -> bool {
+    REQUESTED.load(Ordering::Relaxed)
 }
 
-/// For work that is done in many runs: breaks once somebody has pressed Ctrl-C.
-pub fn progress() -> ControlFlow<()> {
-    match asked() {
+/// Returns `Break` after Ctrl-C. Used as a progress callback.
+pub fn poll() -> ControlFlow<()> {
+    match is_requested() {
         true => ControlFlow::Break(()),
         false => ControlFlow::Continue(()),
     }

@@ -1,48 +1,48 @@
-//! Stormglass as one dependency: what an author of protocols needs, and the whole command for them.
+//! Stormglass as a single dependency: the API for protocol authors, and the command-line interface.
 //!
 //! ```no_run
-//! // The shipped protocols; `.with::<MyProtocol>()` adds one.
+//! // The built-in protocols. Add a custom one with `.with::<MyProtocol>()`.
 //! stormglass::main(stormglass::shipped())
 //! ```
 //!
-//! `stormglass new protocol NAME` writes such a program, with a small protocol, a scenario and a test. The modules of this crate
-//! parse, call and print; what deserves a test of its own lives in the libraries below.
+//! `stormglass new protocol NAME` generates such a program, with a small protocol, a scenario and a test. This crate
+//! only parses arguments and prints results; the logic is in the other crates.
 
 #![forbid(unsafe_code)]
 
 mod args;
-mod build;
+mod build_id;
 mod bundle;
 mod check;
+mod check_history;
 mod compare;
+mod console;
 mod diff;
+mod event_filter;
 mod exit;
 mod explain;
 mod export;
-mod fields;
 mod files;
-mod folder_of_runs;
 mod interrupt;
-mod judge;
 mod list;
 mod merge;
 mod new;
-mod out;
 mod over_time;
 mod panics;
 mod plan;
 mod plot;
 mod profile;
 mod progress;
+mod reference;
 mod report;
 mod run;
-mod saved;
-mod screen;
+mod run_index;
+mod run_report;
 mod seeds;
-mod selection;
+mod show;
 mod shrink;
 mod sweep;
-mod table;
+mod sweep_table;
 mod trace;
 mod udp;
 mod validate;
@@ -56,8 +56,8 @@ use std::thread;
 
 use args::{Cli, Command};
 use clap::{CommandFactory, Parser};
+use console::Console;
 use exit::Exit;
-use out::Out;
 use ron::Options;
 use ron::extensions::Extensions;
 use ron::ser::PrettyConfig;
@@ -70,37 +70,40 @@ pub use scenarios::testing;
 #[cfg(feature = "shipped")]
 pub use shipped::shipped;
 
-/// What a file with a protocol and its recipe imports.
+/// Imports for a module that implements a protocol and its specification.
 pub mod prelude {
     pub use crate::payload;
-    pub use scenarios::family::{Family, Judge, Observer};
-    pub use scenarios::format::{About, Cost, Fields, Mark, Messages, Resilience};
     pub use scenarios::format::{
-        built, flag, law, list, node, nodes, number, one_named, one_of, probability, signed,
-        signed_time, size, structure, text, time, time_above_zero, whole,
+        FaultTolerance, Fields, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo,
     };
-    pub use scenarios::recipe::Recipe;
+    pub use scenarios::format::{
+        built, delay_distribution, flag, list, node, nodes, number, one_named, one_of, probability,
+        signed, signed_time, size, structure, text, time, time_above_zero, whole,
+    };
+    pub use scenarios::port_spec::{MetricSpec, PortSpec, PropertySpec};
+    pub use scenarios::protocol_spec::ProtocolSpec;
     pub use scenarios::registry::Registry;
     pub use serde::{Deserialize, Serialize};
     pub use sim_core::kernel::prelude::*;
     pub use sim_core::kernel::text::Text;
 }
 
-/// What a file with properties, metrics or invariants imports besides.
+/// Additional imports for a module that implements properties, metrics or invariants.
 pub mod property {
-    pub use sim_core::kernel::distribution::Distribution;
-    pub use sim_core::kernel::invariant::{Invariant, Process};
+    pub use sim_core::kernel::histogram::Histogram;
+    pub use sim_core::kernel::invariant::{Invariant, NodeView};
     pub use sim_core::kernel::property::{
-        Adapted, Disruptions, End, Fact, FailurePattern, Fate, Finding, Kind, Measure, Metric,
-        Moment, Obligation, Obligations, Property, Quantity, Settlement, Violation,
+        Adapted, CheckResult, Disruptions, FailurePattern, MeasuredValue, Measurement, Metric,
+        Moment, Obligation, ObligationStatus, ObligationSummary, Obligations, Observation,
+        Property, PropertyKind, RunEnd, Violation,
     };
     pub use sim_core::kernel::time::SimTime;
 }
 
-/// Writes a value as RON, in one line: `Give(3)`. This is the `Display` of a [`payload`] that has none of its own.
+/// Formats a value as one line of RON, such as `Give(3)`. This is the default `Display` of a [`payload`].
 ///
 /// # Errors
-/// If the value cannot be written so, or `f` fails.
+/// Fails if the value cannot be serialized or the formatter fails.
 #[doc(hidden)]
 pub fn in_ron(value: &impl serde::Serialize, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     let line = PrettyConfig::new().depth_limit(0).struct_names(true);
@@ -111,7 +114,7 @@ pub fn in_ron(value: &impl serde::Serialize, f: &mut fmt::Formatter<'_>) -> fmt:
     f.write_str(&text)
 }
 
-/// The whole command for the protocols of `registry`: it reads the arguments of the program, and ends it with an exit code.
+/// Runs the command-line interface with the protocols of `registry`, then exits the process.
 pub fn main(registry: &Registry) -> ! {
     if cfg!(windows) {
         // The main thread has 1 MiB of stack on Windows, and 8 MiB on Linux and macOS.
@@ -125,15 +128,15 @@ pub fn main(registry: &Registry) -> ! {
 }
 
 fn parse_and_run(registry: &Registry) -> ! {
-    let cli = Cli::try_parse().unwrap_or_else(|error| args::refuse(error));
-    let out = Out::new(cli.color, cli.quiet);
-    let code = panics::guarded(out, || command(out, registry, &cli.command));
+    let cli = Cli::try_parse().unwrap_or_else(|error| args::exit_with_error(error));
+    let out = Console::new(cli.color, cli.quiet);
+    let code = panics::catch_internal_errors(out, || dispatch(out, registry, &cli.command));
     exit(code.code())
 }
 
 /// Returns the runs whose stored report or trace a command presents, each with its runs directory.
-fn stored_runs(command: &Command) -> Vec<(&Path, &str)> {
-    let (root, runs): (&Path, Vec<&str>) = match command {
+fn stored_runs(dispatch: &Command) -> Vec<(&Path, &str)> {
+    let (root, runs): (&Path, Vec<&str>) = match dispatch {
         Command::Show(args) => (&args.out, vec![&args.run]),
         Command::Trace(args) => (&args.out, vec![&args.run]),
         Command::Export(args) => (&args.runs, vec![&args.run]),
@@ -151,7 +154,7 @@ fn stored_runs(command: &Command) -> Vec<(&Path, &str)> {
     runs.into_iter().map(|run| (root, run)).collect()
 }
 
-fn command(out: Out, registry: &Registry, command: &Command) -> Exit {
+fn dispatch(out: Console, registry: &Registry, command: &Command) -> Exit {
     for (root, run) in stored_runs(command) {
         bundle::verify(out, registry, root, run);
     }
@@ -167,8 +170,8 @@ fn command(out: Out, registry: &Registry, command: &Command) -> Exit {
         Command::Validate(args) => validate::validate(out, registry, args),
         Command::List(args) => list::list(out, registry, args),
         Command::Explain(args) => explain::explain(out, registry, args),
-        Command::Show(args) => saved::show(out, args),
-        Command::Judge(args) => judge::judge(out, args),
+        Command::Show(args) => show::show(out, args),
+        Command::CheckHistory(args) => check_history::check_history(out, args),
         Command::View(args) => view::view(out, registry, args),
         Command::Diff(args) => diff::diff(out, registry, args),
         Command::Bundle(args) => bundle::bundle(out, registry, args),
@@ -177,12 +180,12 @@ fn command(out: Out, registry: &Registry, command: &Command) -> Exit {
         Command::Udp(command) => udp::udp(out, registry, command),
         Command::Replay(args) => udp::replay(out, registry, args),
         Command::Keygen(args) => udp::keygen(out, args),
-        Command::New(what) => new::new(out, registry, what),
+        Command::New(kind) => new::new(out, registry, kind),
         Command::Completions { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(*shell, &mut Cli::command(), "stormglass", &mut script);
-            out.answer(String::from_utf8_lossy(&script));
-            Exit::Held
+            out.print(String::from_utf8_lossy(&script));
+            Exit::Success
         }
     }
 }

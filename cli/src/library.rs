@@ -18,15 +18,15 @@ pub const FILES: &[LibraryFile] = include!(concat!(env!("OUT_DIR"), "/library.rs
 mod tests {
     use super::*;
 
-    /// A name is enough to run one.
+    /// Users run a library scenario by its name alone.
     #[test]
-    fn each_name_means_one_scenario() {
+    fn scenario_names_are_unique() {
         for file in FILES {
             let Some(name) = file.scenario() else {
                 continue;
             };
-            let called: Vec<_> = FILES.iter().filter(|one| one.is_called(name)).collect();
-            assert_eq!(called, [file]);
+            let matching: Vec<_> = FILES.iter().filter(|one| one.is_called(name)).collect();
+            assert_eq!(matching, [file]);
             assert!(!file.about().is_empty(), "{name}");
         }
     }

@@ -1,99 +1,99 @@
-//! `stormglass list`: what scenarios can use.
+//! `stormglass list`: tables of the protocols, properties, faults and other items that scenarios can use.
 
 use std::collections::BTreeMap;
 use std::iter::once;
 
 use clap::{Args, ValueEnum};
 use comfy_table::{ColumnConstraint, ContentArrangement, Table, Width, presets};
-use scenarios::format::Entry;
+use scenarios::format::RegistryEntry;
 use scenarios::marks;
 use scenarios::registry::Registry;
-use sim_core::kernel::property::{About, Kind};
+use sim_core::kernel::property::{PropertyInfo, PropertyKind};
 
+use crate::console::Console;
 use crate::exit::Exit;
-use crate::export::Form;
-use crate::fields::Reference;
-use crate::out::Out;
+use crate::export::ExportFormat;
+use crate::reference::Reference;
 
-/// `stormglass list`
+/// Arguments of `stormglass list`.
 #[derive(Clone, Debug, Args)]
 pub struct ListArgs {
-    /// What to list
-    pub what: What,
-    /// Whole, with typed parameters and their defaults; else one line a name, as wide as the terminal
+    /// Category to list
+    pub what: Category,
+    /// Show full descriptions, parameter types and defaults
     #[arg(short, long)]
     pub verbose: bool,
 }
 
-/// What can be listed.
+/// A category that `list` can print.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum What {
-    /// Protocols, their needs, costs and parameters
+pub enum Category {
+    /// Protocols, with their required links, message complexity and parameters
     #[value(alias = "protocol")]
     Protocols,
-    /// Properties, their numbers and meanings
+    /// Properties and their definitions
     #[value(alias = "property")]
     Properties,
-    /// Links between protocol and network
+    /// Link layers between the protocol and the network
     #[value(alias = "link")]
     Links,
-    /// What can go wrong
+    /// Faults that can be injected
     #[value(alias = "fault")]
     Faults,
-    /// Laws of delay
+    /// Latency distributions
     #[value(aliases = ["delay", "latency", "latencies"])]
     Delays,
-    /// What can be measured
+    /// Metrics that can be asserted or plotted
     #[value(alias = "metric")]
     Metrics,
-    /// What protocols and links may leave in a trace
+    /// Marks: named events that protocols and links record in a trace
     #[value(alias = "mark")]
     Marks,
-    /// Who is connected to whom
+    /// Network topologies
     #[value(alias = "topology")]
     Topologies,
-    /// Scenarios inside the program: `stormglass run NAME`
+    /// Built-in scenarios, for `stormglass run NAME`
     #[value(alias = "scenario")]
     Scenarios,
-    /// Forms of a run for other programs: `stormglass export RUN --to FORM`
+    /// Export formats, for `stormglass export RUN --to FORMAT`
     #[value(alias = "format")]
     Formats,
 }
 
-/// Lists one kind of thing.
-pub fn list(out: Out, registry: &Registry, args: &ListArgs) -> Exit {
+/// Prints one category.
+pub fn list(out: Console, registry: &Registry, args: &ListArgs) -> Exit {
     let reference = Reference::new(registry);
     let verbose = args.verbose;
-    let page = Page {
-        // A program that reads a table wants all of it.
+    let layout = TableLayout {
+        // Output that is not a terminal is never truncated.
         width: out
             .width()
             .unwrap_or(if verbose { WIDTH } else { u16::MAX }),
-        whole: verbose,
+        wrap: verbose,
     };
     let text = match args.what {
-        What::Protocols => protocols(registry, &reference, page),
-        What::Properties => properties(registry, page),
-        What::Links => reference.options("scenario.links", verbose),
-        What::Faults => faults(&reference, page),
-        What::Delays => reference.options("scenario.network.latency", verbose),
-        What::Topologies => reference.options("scenario.topology", verbose),
-        What::Metrics => page.table(
-            ["NAME", "WHAT"],
+        Category::Protocols => protocols(registry, &reference, layout),
+        Category::Properties => properties(registry, layout),
+        Category::Links => reference.options("scenario.links", verbose),
+        Category::Faults => faults(&reference, layout),
+        Category::Delays => reference.options("scenario.network.latency", verbose),
+        Category::Topologies => reference.options("scenario.topology", verbose),
+        Category::Metrics => layout.table(
+            ["NAME", "DESCRIPTION"],
             registry
                 .metrics()
                 .into_iter()
-                .map(|about| [about.name, about.what]),
+                .map(|about| [about.name, about.description]),
         ),
-        What::Marks => marks(registry, page),
-        What::Scenarios => scenarios(registry),
-        What::Formats => formats(page),
+        Category::Marks => marks(registry, layout),
+        Category::Scenarios => scenarios(registry),
+        Category::Formats => formats(layout),
     };
-    out.answer(text);
-    Exit::Held
+    out.print(text);
+    Exit::Success
 }
 
-/// The scenarios of the library, by folder, each with a sentence.
+/// Lists the built-in scenarios by directory, each with its description.
 fn scenarios(registry: &Registry) -> String {
     let files = registry.library().iter();
     let scenarios: Vec<_> = files
@@ -101,70 +101,78 @@ fn scenarios(registry: &Registry) -> String {
         .collect();
     let width = scenarios.iter().map(|(name, _)| name.len()).max();
     let Some(width) = width else {
-        return "no scenarios are inside this program\n".to_owned();
+        return "this program has no built-in scenarios\n".to_owned();
     };
-    let (mut text, mut folder) = (String::new(), "");
+    let (mut text, mut directory) = (String::new(), "");
     for (name, file) in scenarios {
-        if folder != file.folder() {
-            folder = file.folder();
-            text.push_str(&format!("{folder}\n"));
+        if directory != file.folder() {
+            directory = file.folder();
+            text.push_str(&format!("{directory}\n"));
         }
         text.push_str(&format!("  {name:<width$}  {}\n", file.about()));
     }
     text.push_str(
-        "\n`stormglass run NAME` runs one, `stormglass new scenario --from NAME` copies it.\n",
+        "\n`stormglass run NAME` runs a scenario, and `stormglass new scenario --copy NAME` copies it.\n",
     );
     text
 }
 
-/// The marks of protocols, each once, then those below any of them.
-fn marks(registry: &Registry, page: Page) -> String {
+/// Lists the marks of all protocols, followed by the marks of the shared layers.
+fn marks(registry: &Registry, layout: TableLayout) -> String {
     let mut rows: Vec<[String; 3]> = Vec::new();
     for entry in registry.entries() {
-        let of = entry.about().name;
+        let of = entry.info().name;
         for mark in entry.marks() {
-            let same = |row: &&mut [String; 3]| row[0] == mark.name && row[2] == mark.what;
+            let same = |row: &&mut [String; 3]| row[0] == mark.name && row[2] == mark.description;
             match rows.iter_mut().find(same) {
                 Some(row) => row[1].push_str(&format!(", {of}")),
-                None => rows.push([mark.name, of, mark.what].map(str::to_owned)),
+                None => rows.push([mark.name, of, mark.description].map(str::to_owned)),
             }
         }
     }
     let common = marks::COMMON.iter();
-    rows.extend(common.map(|mark| [mark.name, "any", mark.what].map(str::to_owned)));
-    page.table(["NAME", "OF", "WHAT"], rows)
+    rows.extend(common.map(|mark| [mark.name, "any", mark.description].map(str::to_owned)));
+    layout.table(["NAME", "PROTOCOLS", "DESCRIPTION"], rows)
 }
 
-/// The forms in which a run is exported, with what its `--help` says of them.
-fn formats(page: Page) -> String {
-    let forms = Form::value_variants().iter();
-    let rows = forms.filter_map(Form::to_possible_value).map(|form| {
-        let what = form.get_help().map(ToString::to_string);
-        [form.get_name().to_owned(), what.unwrap_or_default()]
-    });
-    page.table(["NAME", "WHAT"], rows)
+/// Lists the export formats with their help texts.
+fn formats(layout: TableLayout) -> String {
+    let forms = ExportFormat::value_variants().iter();
+    let rows = forms
+        .filter_map(ExportFormat::to_possible_value)
+        .map(|form| {
+            let what = form.get_help().map(ToString::to_string);
+            [form.get_name().to_owned(), what.unwrap_or_default()]
+        });
+    layout.table(["NAME", "DESCRIPTION"], rows)
 }
 
-fn protocols(registry: &Registry, reference: &Reference, page: Page) -> String {
+fn protocols(registry: &Registry, reference: &Reference, layout: TableLayout) -> String {
     let rows = registry.entries().iter().map(|entry| {
-        let about = entry.about();
+        let about = entry.info();
         let row = [
             about.name,
-            about.what,
-            entry.needs().name(),
+            about.description,
+            entry.required_links().name(),
             &about.messages.to_string(),
             about.source,
         ];
         row.map(str::to_owned)
     });
-    if !page.whole {
+    if !layout.wrap {
         let rows = rows.map(|[name, what, needs, messages, _]| [name, what, needs, messages]);
-        let text = page.table(["NAME", "WHAT", "NEEDS", "MESSAGES"], rows);
-        let more = "`stormglass explain NAME` tells all of one, with its parameters; `-v` of all.";
+        let text = layout.table(["NAME", "DESCRIPTION", "LINKS", "MESSAGES"], rows);
+        let more = "`stormglass explain NAME` shows the parameters of one protocol, and `-v` those of all.";
         return format!("{text}\n{more}\n");
     }
-    let head = ["NAME", "WHAT", "NEEDS", "MESSAGES (no faults)", "SOURCE"];
-    let mut text = page.table(head, rows);
+    let head = [
+        "NAME",
+        "DESCRIPTION",
+        "LINKS",
+        "MESSAGES (no faults)",
+        "SOURCE",
+    ];
+    let mut text = layout.table(head, rows);
     for entry in registry.entries() {
         text.push('\n');
         text.push_str(&protocol(*entry, reference));
@@ -172,19 +180,22 @@ fn protocols(registry: &Registry, reference: &Reference, page: Page) -> String {
     text
 }
 
-/// The kinds of faults; on a whole page all that can be said of each.
-fn faults(reference: &Reference, page: Page) -> String {
-    let mut text = page.table(["NAME", "WHAT", "STRIKES", "ENDS"], reference.faults());
-    if page.whole {
+/// Lists the kinds of fault, with their fields in verbose mode.
+fn faults(reference: &Reference, layout: TableLayout) -> String {
+    let mut text = layout.table(
+        ["NAME", "DESCRIPTION", "STARTS", "ENDS"],
+        reference.faults(),
+    );
+    if layout.wrap {
         text.push('\n');
-        text.push_str(&reference.every_fault());
+        text.push_str(&reference.describe_faults());
     }
     text
 }
 
-/// One protocol: its layers and parameters, and what can be asked of it.
-pub fn protocol(entry: &dyn Entry, reference: &Reference) -> String {
-    let about = entry.about();
+/// Describes one protocol: its layers, operations, marks and parameters.
+pub fn protocol(entry: &dyn RegistryEntry, reference: &Reference) -> String {
+    let about = entry.info();
     let path = format!("scenario.protocol.{}", about.name);
     let signature = reference.signature("scenario.protocol", about.name);
     let asked = format!("{path}.do");
@@ -196,11 +207,11 @@ pub fn protocol(entry: &dyn Entry, reference: &Reference) -> String {
     let marks: String = entry
         .marks()
         .iter()
-        .map(|mark| format!("  marks      {}: {}\n", mark.name, mark.what))
+        .map(|mark| format!("  marks      {}: {}\n", mark.name, mark.description))
         .collect();
     format!(
-        "{signature}: {}   ({})\n  layers     {}\n  asked for  {}\n{marks}{}",
-        about.what,
+        "{signature}: {}   ({})\n  layers     {}\n  operations {}\n{marks}{}",
+        about.description,
         about.source,
         about.layers.join(" over "),
         operations.join(", "),
@@ -208,107 +219,107 @@ pub fn protocol(entry: &dyn Entry, reference: &Reference) -> String {
     )
 }
 
-/// A property, with the numbers that it has in the literature, and of whom it can be asked.
-pub struct Promise {
-    /// What it is, with one of the numbers.
-    pub about: About,
-    /// All of them.
+/// A property and the protocols that offer it.
+pub struct PropertyListing {
+    /// Name, kind and definition.
+    pub about: PropertyInfo,
+    /// All of its labels in the literature, such as `RB4`.
     pub numbers: Vec<&'static str>,
-    /// The protocols.
-    pub of: Vec<&'static str>,
+    /// Names of the protocols that offer it.
+    pub protocols: Vec<&'static str>,
 }
 
-impl Promise {
-    /// The word that asks for it.
-    pub const fn word(&self) -> &'static str {
+impl PropertyListing {
+    /// Returns the temporal operator that asserts it.
+    pub const fn operator(&self) -> &'static str {
         match self.about.kind {
-            Kind::Safety => "always",
-            Kind::Liveness => "eventually",
+            PropertyKind::Safety => "always",
+            PropertyKind::Liveness => "eventually",
         }
     }
 }
 
-/// All properties, by name; those with the same meaning are one.
-pub fn promises(registry: &Registry) -> Vec<Promise> {
-    let mut known: BTreeMap<(&str, &str), Promise> = BTreeMap::new();
+/// Returns all properties by name. Those with the same name and definition are merged.
+pub fn property_listings(registry: &Registry) -> Vec<PropertyListing> {
+    let mut known: BTreeMap<(&str, &str), PropertyListing> = BTreeMap::new();
     for entry in registry.entries() {
         for about in entry.properties() {
-            let promise = known
-                .entry((about.name, about.meaning))
-                .or_insert_with(|| Promise {
+            let property = known
+                .entry((about.name, about.description))
+                .or_insert_with(|| PropertyListing {
                     about,
                     numbers: vec![],
-                    of: vec![],
+                    protocols: vec![],
                 });
-            if !about.number.is_empty() && !promise.numbers.contains(&about.number) {
-                promise.numbers.push(about.number);
+            if !about.number.is_empty() && !property.numbers.contains(&about.number) {
+                property.numbers.push(about.number);
             }
-            promise.of.push(entry.about().name);
+            property.protocols.push(entry.info().name);
         }
     }
     known.into_values().collect()
 }
 
-fn properties(registry: &Registry, page: Page) -> String {
-    let all = promises(registry);
-    let row = |promise: &Promise| {
-        let numbers = match page.whole {
-            true => promise.numbers.join(", "),
-            false => promise.about.number.to_owned(),
+fn properties(registry: &Registry, layout: TableLayout) -> String {
+    let all = property_listings(registry);
+    let row = |property: &PropertyListing| {
+        let numbers = match layout.wrap {
+            true => property.numbers.join(", "),
+            false => property.about.number.to_owned(),
         };
         [
-            promise.about.name,
-            promise.word(),
+            property.about.name,
+            property.operator(),
             &numbers,
-            promise.about.meaning,
+            property.about.description,
         ]
         .map(str::to_owned)
     };
     let rows = all.iter().map(row);
-    if !page.whole {
-        return page.table(["NAME", "ASKED WITH", "NUMBER", "MEANING"], rows);
+    if !layout.wrap {
+        return layout.table(["NAME", "OPERATOR", "LABEL", "DEFINITION"], rows);
     }
     let with_protocols = rows
         .zip(&all)
-        .map(|([name, word, numbers, meaning], promise)| {
-            [name, word, numbers, promise.of.join(", "), meaning]
+        .map(|([name, word, numbers, meaning], property)| {
+            [name, word, numbers, property.protocols.join(", "), meaning]
         });
-    page.table(
-        ["NAME", "ASKED WITH", "NUMBER", "OF", "MEANING"],
+    layout.table(
+        ["NAME", "OPERATOR", "LABEL", "PROTOCOLS", "DEFINITION"],
         with_protocols,
     )
 }
 
-/// Where no terminal says how wide it is, so that what a script reads does not depend on one.
+/// Table width, in columns, if the output is not a terminal.
 const WIDTH: u16 = 100;
 
-/// Blanks between two columns.
+/// Number of spaces between columns.
 const GAP: u16 = 2;
 
-/// No column is cut to less, however narrow the terminal is.
-const LEAST: usize = 8;
+/// Minimum width of a truncated column.
+const MIN_COLUMN_WIDTH: usize = 8;
 
-/// Where a table goes.
+/// Layout options of a table.
 #[derive(Clone, Copy)]
-struct Page {
+struct TableLayout {
     width: u16,
-    /// What is too long goes on below, in its column; else it is cut, so that each row is a line.
-    whole: bool,
+    /// Whether long cells wrap. Otherwise they are truncated, so that each row is one line.
+    wrap: bool,
 }
 
-impl Page {
-    /// Columns, two blanks apart, nothing after the last.
+impl TableLayout {
+    /// Formats a table without borders or trailing spaces.
     fn table<const N: usize, T: ToString>(
         self,
         head: [&str; N],
         rows: impl IntoIterator<Item = [T; N]>,
     ) -> String {
         let rows = rows.into_iter().map(|row| row.map(|cell| cell.to_string()));
-        if self.whole {
+        if self.wrap {
             self.wrapped(head, rows)
         } else {
             let head = head.map(str::to_owned);
-            self.cut(&once(head).chain(rows).collect::<Vec<_>>())
+            self.truncated(&once(head).chain(rows).collect::<Vec<_>>())
         }
     }
 
@@ -323,7 +334,7 @@ impl Page {
             .set_content_arrangement(ContentArrangement::Dynamic)
             .set_width(self.width)
             .set_header(head);
-        // A name that is broken in two can be neither searched for nor copied: no word is.
+        // Words are never split, so that names can be searched for and copied.
         let longest = |text: &str| text.split(' ').map(|word| word.chars().count()).max();
         let mut widths = head.map(longest);
         for row in rows {
@@ -341,8 +352,8 @@ impl Page {
         table.trim_fmt() + "\n"
     }
 
-    /// The widest columns give way; the first has names, which stay whole.
-    fn cut<const N: usize>(self, rows: &[[String; N]]) -> String {
+    /// Truncates the widest columns to fit. The first column holds names and is never truncated.
+    fn truncated<const N: usize>(self, rows: &[[String; N]]) -> String {
         let mut widths = [0; N];
         for row in rows {
             for (width, cell) in widths.iter_mut().zip(row) {
@@ -352,7 +363,7 @@ impl Page {
         let room = usize::from(self.width).saturating_sub(usize::from(GAP) * (N - 1));
         while widths.iter().sum::<usize>() > room {
             match widths[1..].iter_mut().max() {
-                Some(widest) if *widest > LEAST => *widest -= 1,
+                Some(widest) if *widest > MIN_COLUMN_WIDTH => *widest -= 1,
                 _ => break,
             }
         }
@@ -380,17 +391,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_row_is_a_line_unless_all_is_asked_for() {
+    fn rows_are_truncated_unless_wrapping_is_enabled() {
         let rows = || {
             [
                 ["first_name", "a word, and many more of them"],
                 ["b", "short"],
             ]
         };
-        let told = |width, whole| Page { width, whole }.table(["NAME", "WHAT"], rows());
+        let render = |width, wrap| TableLayout { width, wrap }.table(["NAME", "WHAT"], rows());
         let cut = "NAME        WHAT\nfirst_name  a word, and m…\nb           short\n";
-        assert_eq!(told(26, false), cut);
-        assert!(told(26, true).lines().count() > 3);
-        assert_eq!(told(80, false), told(80, true));
+        assert_eq!(render(26, false), cut);
+        assert!(render(26, true).lines().count() > 3);
+        assert_eq!(render(80, false), render(80, true));
     }
 }

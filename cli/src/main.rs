@@ -1,4 +1,4 @@
-//! The `stormglass` command, with the protocols and the scenarios that come with it.
+//! The `stormglass` binary, with the built-in protocols and scenarios.
 
 #![forbid(unsafe_code)]
 

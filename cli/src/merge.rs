@@ -1,43 +1,43 @@
-//! `stormglass merge`: parts of a sweep, wherever they were made, as one.
+//! `stormglass merge`: combines the shards of a sweep.
 
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use scenarios::folder;
-use scenarios::sweep::{self, Builds, Conflict, Merged, Row};
+use scenarios::run_directory;
+use scenarios::sweep::{self, Builds, MergedSweep, RunRow, ShardError};
 
+use crate::console::Console;
 use crate::exit::Exit;
-use crate::out::Out;
-use crate::table;
+use crate::sweep_table;
 
-/// `stormglass merge`
+/// Arguments of `stormglass merge`.
 #[derive(Clone, Debug, Args)]
 pub struct MergeArgs {
-    /// Parts of one sweep, or folders with them, however deep
-    #[arg(required = true, value_name = "PART|FOLDER")]
+    /// Shard files of one sweep, or directories that are searched recursively
+    #[arg(required = true, value_name = "SHARD|DIR")]
     pub parts: Vec<PathBuf>,
-    /// Print the ids of the runs that are missing, for `sweep --only`
+    /// Print the ids of the missing runs, for `sweep --only`
     #[arg(long)]
     pub missing: bool,
-    /// Take parts that were made by different builds of the program, too
+    /// Accept shards from different builds of the program
     #[arg(long)]
     pub mixed_builds: bool,
     /// Print one JSON document
     #[arg(long, conflicts_with = "missing")]
     pub json: bool,
-    /// Where run folders go
-    #[arg(short, long, value_name = "DIR", default_value = "runs")]
+    /// Directory of the run directories
+    #[arg(long = "runs", value_name = "DIR", default_value = "runs")]
     pub out: PathBuf,
 }
 
-/// Merges parts.
-pub fn merge(out: Out, args: &MergeArgs) -> Exit {
+/// Merges the shards.
+pub fn merge(out: Console, args: &MergeArgs) -> Exit {
     let read = match read(&args.parts) {
         Ok(read) => read,
         Err(error) => {
-            out.complain(format_args!("error: {error}"));
+            out.eprintln(format_args!("error: {error}"));
             return Exit::Io;
         }
     };
@@ -49,32 +49,35 @@ pub fn merge(out: Out, args: &MergeArgs) -> Exit {
     let merged = match sweep::merge(&read, builds) {
         Ok(Some(merged)) => merged,
         Ok(None) => {
-            out.complain("error: there is no part of a sweep here (`stormglass sweep --shard i/n` makes them)");
-            return Exit::Nothing;
+            out.eprintln(
+                "error: no shard files found (`stormglass sweep --shard i/n` writes them)",
+            );
+            return Exit::NothingToRun;
         }
-        Err(conflict) => return conflicting(out, conflict),
+        Err(conflict) => return report_conflict(out, conflict),
     };
     if merged.missing.is_empty() {
         if args.missing {
-            return Exit::Held;
+            return Exit::Success;
         }
-        let folder = args.out.join(sweep::folder(&merged.description));
-        let again = |row: &Row| format!("{} sweep FILE --run {}", crate::plan::program(), row.id());
-        let exit = finish(out, &folder, &args.out, &merged, 0, args.json, &again);
-        let parts = read.iter().filter_map(|(name, _)| Path::new(name).parent());
-        let mut parts: Vec<PathBuf> = parts.map(Path::to_owned).collect();
-        parts.dedup();
-        if let Err(error) = sweep::carry_examples(&folder, &parts, &merged.rows) {
-            out.note(format_args!("note: no examples for a report: {error}"));
+        let dir = args.out.join(sweep::folder(&merged.description));
+        let reproduce =
+            |row: &RunRow| format!("{} sweep FILE --run {}", crate::plan::program(), row.id());
+        let exit = finish(out, &dir, &args.out, &merged, 0, args.json, &reproduce);
+        let read_shard_files = read.iter().filter_map(|(name, _)| Path::new(name).parent());
+        let mut read_shard_files: Vec<PathBuf> = read_shard_files.map(Path::to_owned).collect();
+        read_shard_files.dedup();
+        if let Err(error) = sweep::copy_examples(&dir, &read_shard_files, &merged.rows) {
+            out.note(format_args!("note: cannot save the example runs: {error}"));
         }
         return exit;
     }
     if args.missing {
         for id in &merged.missing {
-            out.answer(format_args!("{id}\n"));
+            out.print(format_args!("{id}\n"));
         }
     } else {
-        out.complain(format_args!(
+        out.eprintln(format_args!(
             "error: {} of {} runs are missing (--missing lists them, for `stormglass sweep FILE --only LIST`)",
             merged.missing.len(),
             merged.description.runs
@@ -87,7 +90,7 @@ fn read(paths: &[PathBuf]) -> Result<Vec<(String, Vec<u8>)>, String> {
     let mut read = Vec::new();
     for path in paths {
         if path.is_dir() {
-            below(path, &mut read)?;
+            read_recursively(path, &mut read)?;
         } else {
             let name = path.display().to_string();
             let bytes = fs::read(path).map_err(|error| format!("{name}: {error}"))?;
@@ -97,46 +100,46 @@ fn read(paths: &[PathBuf]) -> Result<Vec<(String, Vec<u8>)>, String> {
     Ok(read)
 }
 
-/// The parts in a folder and in those below it. What a link points to is elsewhere, or there a second time.
-fn below(folder: &Path, read: &mut Vec<(String, Vec<u8>)>) -> Result<(), String> {
-    read.extend(parts(folder)?);
-    for path in entries(folder)? {
+/// Finds shard files recursively, without following symbolic links.
+fn read_recursively(dir: &Path, read: &mut Vec<(String, Vec<u8>)>) -> Result<(), String> {
+    read.extend(read_shard_files(dir)?);
+    for path in entries(dir)? {
         if path.is_dir() && !path.is_symlink() {
-            below(&path, read)?;
+            read_recursively(&path, read)?;
         }
     }
     Ok(())
 }
 
-/// What is in a folder, in the order of the names.
-fn entries(folder: &Path) -> Result<Vec<PathBuf>, String> {
-    let trouble = |error: io::Error| format!("{}: {error}", folder.display());
-    let entries = fs::read_dir(folder).map_err(trouble)?;
+/// Returns the entries of a directory, sorted by name.
+fn entries(dir: &Path) -> Result<Vec<PathBuf>, String> {
+    let with_path = |error: io::Error| format!("{}: {error}", dir.display());
+    let entries = fs::read_dir(dir).map_err(with_path)?;
     let paths: Result<Vec<PathBuf>, _> = entries.map(|entry| Ok(entry?.path())).collect();
-    let mut paths = paths.map_err(trouble)?;
+    let mut paths = paths.map_err(with_path)?;
     paths.sort();
     Ok(paths)
 }
 
-/// Writes the files of a sweep whose runs are all there, and tells what they say.
+/// Writes the result files of a complete sweep and prints its table.
 pub fn finish(
-    out: Out,
-    folder: &Path,
+    out: Console,
+    dir: &Path,
     root: &Path,
-    merged: &Merged,
+    merged: &MergedSweep,
     reused: usize,
     json: bool,
-    again: &dyn Fn(&Row) -> String,
+    reproduce: &dyn Fn(&RunRow) -> String,
 ) -> Exit {
-    let Merged {
+    let MergedSweep {
         description, rows, ..
     } = merged;
-    let finished = sweep::finish(folder, merged)
-        .and_then(|finished| folder::point_latest(root, folder).map(|()| finished));
+    let finished = sweep::finish(dir, merged)
+        .and_then(|finished| run_directory::point_latest(root, dir).map(|()| finished));
     let finished = match finished {
         Ok(finished) => finished,
         Err(error) => {
-            out.complain(format_args!("error: {error}"));
+            out.eprintln(format_args!("error: {error}"));
             return Exit::Io;
         }
     };
@@ -144,32 +147,32 @@ pub fn finish(
         let mut document = finished.document;
         document["schema"] = "stormglass.sweep/1".into();
         document["results"] = sweep::results(description, rows);
-        let not_passed = |row: &&Row| row.get("verdict").as_deref() != Some("pass");
-        document["again"] = rows.iter().find(not_passed).map(again).into();
-        document["saved"] = folder.display().to_string().into();
+        let not_passed = |row: &&RunRow| row.get("verdict").as_deref() != Some("pass");
+        document["again"] = rows.iter().find(not_passed).map(reproduce).into();
+        document["saved"] = dir.display().to_string().into();
         let text = serde_json::to_string_pretty(&document).unwrap_or_default();
-        out.answer(format_args!("{text}\n"));
+        out.print(format_args!("{text}\n"));
     } else {
-        out.answer(table::table(description, rows, out));
-        out.answer(table::unmet(description, rows, out, again));
-        out.answer(table::judged(&finished.judged, out));
-        out.answer(format_args!(
-            "saved  {}/runs.csv ({} rows)\n",
-            folder.display(),
+        out.print(sweep_table::table(description, rows, out));
+        out.print(sweep_table::unmet(description, rows, out, reproduce));
+        out.print(sweep_table::assertion_results(&finished.assertions, out));
+        out.print(format_args!(
+            "saved      {}/runs.csv ({} rows)\n",
+            dir.display(),
             rows.len()
         ));
         if reused > 0 {
             out.note(format_args!(
-                "note: {reused} of these runs had been done before"
+                "note: {reused} of these runs were reused from earlier results"
             ));
         }
     }
-    table::worst_of(rows, &finished.judged)
+    sweep_table::exit_for_sweep(rows, &finished.assertions)
 }
 
-/// The parts in a folder, in the order of their names, with their bytes.
-pub fn parts(folder: &Path) -> Result<Vec<(String, Vec<u8>)>, String> {
-    let is_part = |path: &PathBuf| {
+/// Reads the shard files of a directory, sorted by name.
+pub fn read_shard_files(dir: &Path) -> Result<Vec<(String, Vec<u8>)>, String> {
+    let is_shard_file = |path: &PathBuf| {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         name.starts_with("part-") && name.ends_with(".jsonl")
     };
@@ -178,41 +181,40 @@ pub fn parts(folder: &Path) -> Result<Vec<(String, Vec<u8>)>, String> {
         let bytes = fs::read(&path).map_err(|error| format!("{name}: {error}"))?;
         Ok((name, bytes))
     };
-    let paths = entries(folder)?.into_iter();
-    paths.filter(is_part).map(read).collect()
+    let paths = entries(dir)?.into_iter();
+    paths.filter(is_shard_file).map(read).collect()
 }
 
-/// Tells why parts do not go together.
-pub fn conflicting(out: Out, conflict: Conflict) -> Exit {
+/// Reports why shards conflict.
+pub fn report_conflict(out: Console, conflict: ShardError) -> Exit {
     let (text, exit) = match conflict {
-        Conflict::Foreign(text) => (text, Exit::Usage),
-        Conflict::Builds(builds) => (mixed(&builds), Exit::Usage),
-        Conflict::Contradiction(text) => (text, Exit::Nondeterminism),
-        Conflict::Io(text) => (text, Exit::Io),
+        ShardError::Incompatible(text) => (text, Exit::Usage),
+        ShardError::BuildMismatch(builds) => (mixed_builds_message(&builds), Exit::Usage),
+        ShardError::Contradiction(text) => (text, Exit::Nondeterminism),
+        ShardError::Io(text) => (text, Exit::Io),
     };
-    out.complain(format_args!("error: {text}"));
+    out.eprintln(format_args!("error: {text}"));
     exit
 }
 
-/// So many parts of a build are named.
-const NAMED: usize = 4;
+/// Maximum number of shards that are listed per build.
+const MAX_LISTED: usize = 4;
 
-/// Which parts were made by which build, and what to do.
-fn mixed(builds: &[(String, Vec<String>)]) -> String {
-    let mut text = "these parts were made by different builds of the program\n".to_owned();
-    for (build, parts) in builds {
+/// Lists the shards of each build and suggests a fix.
+fn mixed_builds_message(builds: &[(String, Vec<String>)]) -> String {
+    let mut text = "these shards were made by different builds of the program\n".to_owned();
+    for (build, read_shard_files) in builds {
         let build = if build.is_empty() { "unknown" } else { build };
         text.push_str(&format!("  build {build}\n"));
-        for part in parts.iter().take(NAMED) {
-            text.push_str(&format!("    {part}\n"));
+        for file in read_shard_files.iter().take(MAX_LISTED) {
+            text.push_str(&format!("    {file}\n"));
         }
-        if let more @ 1.. = parts.len().saturating_sub(NAMED) {
+        if let more @ 1.. = read_shard_files.len().saturating_sub(MAX_LISTED) {
             text.push_str(&format!("    and {more} more\n"));
         }
     }
     text.push_str(
-        "run the shards of one build again with the other, or name only the parts of one; --mixed-builds takes all as \
-         they are",
+        "rerun the shards with one build, or pass only the shards of one; --mixed-builds accepts them as they are",
     );
     text
 }
@@ -222,8 +224,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parts_are_found_however_deep_they_are() {
-        let root = tempfile::TempDir::new().expect("a folder");
+    fn shard_files_are_found_recursively() {
+        let root = tempfile::TempDir::new().expect("the directory is created");
         for path in [
             "part-1.jsonl",
             "a/part-2.jsonl",
@@ -231,10 +233,11 @@ mod tests {
             "b/runs.csv",
         ] {
             let path = root.path().join(path);
-            fs::create_dir_all(path.parent().expect("the root is above")).expect("a folder");
-            fs::write(path, "").expect("a file");
+            fs::create_dir_all(path.parent().expect("the path has a parent"))
+                .expect("the directory is created");
+            fs::write(path, "").expect("the file is written");
         }
-        let found = read(&[root.path().to_owned()]).expect("it can be read");
+        let found = read(&[root.path().to_owned()]).expect("the directory is readable");
         let names: Vec<_> = found
             .iter()
             .map(|(name, _)| &name[name.len() - 12..])

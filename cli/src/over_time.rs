@@ -1,71 +1,72 @@
-//! `stormglass plot latest --over-time throughput`: figures of runs against virtual time, with the faults behind them.
+//! `stormglass plot --over-time`: plots metrics against virtual time, with the faults shaded.
 //!
-//! A run folder says how to repeat its run. So nobody has to know beforehand which figures will be looked at: the run is repeated,
-//! and read while it goes on.
+//! The run is re-executed and sampled, so the metrics need not be chosen in advance.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use scenarios::folder;
 use scenarios::format::{
-    MetricAbout, Overrides, Samples, Scenario, Sentence, Term, TimeWindow, Trace as Level,
-    Unit as MetricUnit, read,
+    AssertionKind, MetricExpr, MetricInfo, MetricKind, MetricUnit, Overrides, Scenario, TimeWindow,
+    TraceLevel as Level, read,
 };
-use scenarios::metrics::{self, Figure, Metrics};
+use scenarios::metrics::{self, MetricValue, Metrics};
 use scenarios::registry::Registry;
-use scenarios::run::{self, Options, Run, fault_names};
-use sim_core::kernel::property::Course;
-use sim_core::kernel::time::{SimTime, Span};
-use sim_core::trace::{Record, Sink, What};
+use scenarios::run::{self, Run, RunOptions, fault_names};
+use scenarios::run_directory;
+use sim_core::kernel::property::Windowing;
+use sim_core::kernel::time::{SimDuration, SimTime};
+use sim_core::trace::{TraceEvent, TraceEventKind, TraceSink};
 use viz::view;
 use viz::{Axis, Chart, Point, Series, Shade, Shape, Unit};
 
 use crate::exit::Exit;
 use crate::files;
-use crate::trace::refused;
+use crate::trace::classify_io_error;
 
-/// So many points a curve has.
+/// Number of points per curve.
 const POINTS: u64 = 120;
 
-/// The name of the table in a run folder.
-const TABLE: &str = "over-time.csv";
+/// File name of the table in a run directory.
+const CSV_FILE: &str = "over-time.csv";
 
-type Refused = (String, Exit);
+type CommandError = (String, Exit);
 
-/// Draws these figures of runs, and leaves a table of them in the folder of each.
+/// Builds the chart, and writes a table of the values into each run directory.
 pub fn chart(
     registry: &Registry,
     root: &Path,
     runs: &[String],
-    asked: &[String],
-) -> Result<Chart, Refused> {
+    requested: &[String],
+) -> Result<Chart, CommandError> {
     let (mut all, mut shades, mut notes) = (Vec::new(), Vec::new(), Vec::new());
     let mut axis: Option<(String, Unit)> = None;
     let mut names = Vec::new();
     for run in runs {
-        let (text, path) = folder::read(root, run, folder::RESOLVED).map_err(refused)?;
-        let mut sources = files::graphs(registry);
+        let (text, path) =
+            run_directory::read(root, run, run_directory::RESOLVED).map_err(classify_io_error)?;
+        let mut sources = files::library_sources(registry);
         let source = sources.add(path.display().to_string(), text);
         let reading = read(&sources, source, &Overrides::default(), registry.entries());
         let Some(mut scenario) = reading.scenario else {
-            let why = "this scenario cannot be read here (was it run by another program?)";
-            return Err((format!("{}: {why}", path.display()), Exit::Usage));
+            let message =
+                "cannot read this scenario (was it run by a program with other protocols?)";
+            return Err((format!("{}: {message}", path.display()), Exit::Usage));
         };
-        let terms = terms(&scenario, asked)?;
+        let terms = parse_metrics(&scenario, requested)?;
         let measured = terms.iter().map(|(term, _)| term.metric.clone());
         scenario.measure.extend(measured);
         names.push(format!("{}, seed {}", scenario.name, scenario.seed));
-        let options = Options {
-            over_time: true,
-            without_reasons: true,
-            ..Options::default()
+        let options = RunOptions {
+            time_series: true,
+            skip_explanations: true,
+            ..RunOptions::default()
         };
-        // Faults of several runs over each other would tell nothing.
-        let is_alone = runs.len() == 1;
+        // The faults of several runs would overlap, so they are not shown.
+        let is_single_run = runs.len() == 1;
         let mut events = FaultEvents::default();
-        let done = if is_alone {
+        let outcome = if is_single_run {
             scenario.trace = Level::Full;
             run::run_into(&scenario, options, &mut events)
         } else {
@@ -73,157 +74,167 @@ pub fn chart(
             run::run(&scenario, options)
         };
         let mut columns = Vec::new();
-        for (text, (term, about)) in asked.iter().zip(&terms) {
-            let points = points(&done, term, about);
-            let unit = unit(about, &points);
+        for (text, (term, info)) in requested.iter().zip(&terms) {
+            let points = points(&outcome, term, info);
+            let unit = unit(info, &points);
             let (label, known) = axis.get_or_insert_with(|| (text.replace('_', " "), unit.clone()));
             if *known != unit {
                 let error =
-                    format!("{label} and {text} have different units: draw them one by one");
+                    format!("{label} and {text} have different units; plot them separately");
                 return Err((error, Exit::Usage));
             }
-            let name = match (runs.len(), asked.len()) {
+            let name = match (runs.len(), requested.len()) {
                 (1, 1) => String::new(),
                 (1, _) => text.clone(),
                 (_, 1) => scenario.name.clone(),
                 _ => format!("{}, {text}", scenario.name),
             };
-            let column = match about.unit {
+            let column = match info.unit {
                 MetricUnit::Time => format!("{text}_ns"),
                 _ => text.clone(),
             };
             columns.push((column, points.clone()));
             all.push(Series::new(&name, Shape::Curve, points));
         }
-        // What the folder does not take is in the picture all the same.
-        let _ = fs::write(path.with_file_name(TABLE), table(&columns));
-        if is_alone {
-            (shades, notes) = faults(&scenario, &events, done.metrics.virtual_time_ns);
+        // The chart does not depend on whether the table can be written.
+        let _ = fs::write(path.with_file_name(CSV_FILE), to_csv(&columns));
+        if is_single_run {
+            (shades, notes) = fault_intervals(&scenario, &events, outcome.metrics.virtual_time_ns);
         }
     }
     let (label, unit) = axis.unwrap_or_default();
     let time = Axis::linear("virtual time").with_unit(Unit::Nanoseconds);
     let title = format!("{label} over time");
-    let is_share = unit == Unit::Share;
-    let mut up = Axis::linear(&label).with_unit(unit);
-    if is_share {
-        up = up.with_range(0.0, 1.0);
+    let is_ratio = unit == Unit::Fraction;
+    let mut y_axis = Axis::linear(&label).with_unit(unit);
+    if is_ratio {
+        y_axis = y_axis.with_range(0.0, 1.0);
     }
     Ok(Chart {
         shades,
         notes,
         subtitle: names.join("; "),
-        ..Chart::of_series(&title, time, up, all)
+        ..Chart::from_series(&title, time, y_axis, all)
     })
 }
 
-/// Reads the names of figures.
-fn terms(scenario: &Scenario, asked: &[String]) -> Result<Vec<(Term, MetricAbout)>, Refused> {
-    let known: Vec<MetricAbout> = metrics::all(scenario.protocol.metrics()).collect();
-    let term = |text: &String| Term::read(text, &known).map_err(|error| (error, Exit::Usage));
-    asked.iter().map(term).collect()
+/// Parses metric names.
+fn parse_metrics(
+    scenario: &Scenario,
+    requested: &[String],
+) -> Result<Vec<(MetricExpr, MetricInfo)>, CommandError> {
+    let known: Vec<MetricInfo> = metrics::all(scenario.protocol.metrics()).collect();
+    let term =
+        |text: &String| MetricExpr::parse(text, &known).map_err(|error| (error, Exit::Usage));
+    requested.iter().map(term).collect()
 }
 
-/// The same for the page of a run: the figures that are asked for, and those of which its expectations judge the course. It is done
-/// again without a trace, and has none from then on.
-pub fn courses(scenario: &mut Scenario, asked: &[String]) -> Result<Vec<view::Course>, Refused> {
-    let judged = scenario.expect.iter().filter(|one| one.is_asked());
-    let mut names = asked.to_vec();
-    names.extend(
-        judged.filter_map(|expectation| match &expectation.sentence {
-            Sentence::Metric { term, window, .. }
-                if *window != TimeWindow::Whole || term.statistic.is_some() =>
-            {
-                Some(term.to_string())
-            }
-            Sentence::Recovery { term, .. } => Some(term.to_string()),
-            _ => None,
-        }),
-    );
-    let mut once = BTreeSet::new();
-    names.retain(|name| once.insert(name.clone()));
+/// Returns time series for the trace viewer: the requested metrics, and those that assertions evaluate over time. Turns
+/// off the scenario's trace.
+pub fn time_series(
+    scenario: &mut Scenario,
+    requested: &[String],
+) -> Result<Vec<view::MetricSeries>, CommandError> {
+    let enabled = scenario.expect.iter().filter(|one| one.is_enabled());
+    let mut names = requested.to_vec();
+    names.extend(enabled.filter_map(|assertion| match &assertion.kind {
+        AssertionKind::Metric { term, window, .. }
+            if *window != TimeWindow::Whole || term.statistic.is_some() =>
+        {
+            Some(term.to_string())
+        }
+        AssertionKind::Recovery { term, .. } => Some(term.to_string()),
+        _ => None,
+    }));
+    let mut seen = BTreeSet::new();
+    names.retain(|name| seen.insert(name.clone()));
     if names.is_empty() {
         return Ok(Vec::new());
     }
-    let terms = terms(scenario, &names)?;
+    let terms = parse_metrics(scenario, &names)?;
     scenario.trace = Level::Off;
     let measured = terms.iter().map(|(term, _)| term.metric.clone());
     scenario.measure.extend(measured);
-    let options = Options {
-        over_time: true,
-        without_reasons: true,
-        ..Options::default()
+    let options = RunOptions {
+        time_series: true,
+        skip_explanations: true,
+        ..RunOptions::default()
     };
     let run = run::run(scenario, options);
-    let course = |(name, (term, about)): (String, (Term, MetricAbout))| {
-        let points = points(&run, &term, &about);
-        view::Course {
+    let series = |(name, (term, info)): (String, (MetricExpr, MetricInfo))| {
+        let points = points(&run, &term, &info);
+        view::MetricSeries {
             name,
-            unit: unit(&about, &points),
+            unit: unit(&info, &points),
             points: points.into_iter().map(|point| (point.x, point.y)).collect(),
         }
     };
-    Ok(names.into_iter().zip(terms).map(course).collect())
+    Ok(names.into_iter().zip(terms).map(series).collect())
 }
 
-/// The figure in equal parts of the run, at the middle of each; no number where there was nothing to measure. What is left at
-/// the end is shorter, and a few events in it would look like many a second: it has no point.
-fn points(run: &Run, term: &Term, about: &MetricAbout) -> Vec<Point> {
-    let length = Span::from_nanos(run.metrics.virtual_time_ns / POINTS);
+/// Returns the metric's value at the middle of each interval. The shorter last interval is omitted, because it would
+/// distort rates.
+fn points(run: &Run, term: &MetricExpr, info: &MetricInfo) -> Vec<Point> {
+    let length = SimDuration::from_nanos(run.metrics.virtual_time_ns / POINTS);
     let mut begin = SimTime::ZERO;
     let mut all = Vec::new();
-    for (end, metrics) in run.over_time.windows(SimTime::ZERO, length) {
-        let (x, took) = (middle(begin, end), end.since(begin));
+    for (end, metrics) in run.time_series.windows(SimTime::ZERO, length) {
+        let (x, duration) = (midpoint(begin, end), end.since(begin));
         begin = end;
-        if took >= length {
-            let y = value(&metrics, term, about, took);
+        if duration >= length {
+            let y = value(&metrics, term, info, duration);
             all.push(Point::exact(x, y.unwrap_or(f64::NAN)));
         }
     }
     all
 }
 
-/// A count of what happened is shown a second, everything else as it is.
-fn value(metrics: &Metrics, term: &Term, about: &MetricAbout, took: Span) -> Option<f64> {
-    let figure = metrics.figure(term)?;
-    Some(match figure {
-        Figure::Whole(_) if is_count(about) => {
-            figure.number() * 1e9 / Figure::Whole(took.as_nanos().max(1)).number()
+/// Converts counts to rates per second, and leaves other values unchanged.
+fn value(
+    metrics: &Metrics,
+    term: &MetricExpr,
+    info: &MetricInfo,
+    duration: SimDuration,
+) -> Option<f64> {
+    let metric_value = metrics.figure(term)?;
+    Some(match metric_value {
+        MetricValue::Whole(_) if is_count(info) => {
+            metric_value.number() * 1e9 / MetricValue::Whole(duration.as_nanos().max(1)).number()
         }
-        figure => figure.number(),
+        metric_value => metric_value.number(),
     })
 }
 
-fn is_count(about: &MetricAbout) -> bool {
-    about.samples == Samples::One
-        && about.course == Course::Flow
-        && about.unit == MetricUnit::Number
+fn is_count(info: &MetricInfo) -> bool {
+    info.kind == MetricKind::Scalar
+        && info.course == Windowing::Delta
+        && info.unit == MetricUnit::Number
 }
 
-fn middle(begin: SimTime, end: SimTime) -> f64 {
-    Figure::Whole(begin.as_nanos().midpoint(end.as_nanos())).number()
+fn midpoint(begin: SimTime, end: SimTime) -> f64 {
+    MetricValue::Whole(begin.as_nanos().midpoint(end.as_nanos())).number()
 }
 
-fn unit(about: &MetricAbout, points: &[Point]) -> Unit {
-    let is_share = |name: &str| name.ends_with("ratio") || name == "residue";
-    match about.unit {
+fn unit(info: &MetricInfo, points: &[Point]) -> Unit {
+    let is_ratio = |name: &str| name.ends_with("ratio") || name == "residue";
+    match info.unit {
         MetricUnit::Time => Unit::Nanoseconds,
         MetricUnit::Size => Unit::Bytes,
-        MetricUnit::Number if is_share(about.name) && !points.iter().any(|it| it.y > 1.0) => {
-            Unit::Share
+        MetricUnit::Number if is_ratio(info.name) && !points.iter().any(|it| it.y > 1.0) => {
+            Unit::Fraction
         }
-        MetricUnit::Number if is_count(about) => Unit::Named("a second".to_owned()),
+        MetricUnit::Number if is_count(info) => Unit::Named("per second".to_owned()),
         MetricUnit::Number => Unit::None,
     }
 }
 
-/// One row a point; times in milliseconds.
-fn table(columns: &[(String, Vec<Point>)]) -> String {
+/// Formats one row per point, with times in milliseconds.
+fn to_csv(columns: &[(String, Vec<Point>)]) -> String {
     let mut rows: BTreeMap<u64, Vec<String>> = BTreeMap::new();
-    for (place, (_, points)) in columns.iter().enumerate() {
+    for (index, (_, points)) in columns.iter().enumerate() {
         for point in points.iter().filter(|point| point.y.is_finite()) {
             let row = rows.entry(point.x.to_bits()).or_default();
-            row.resize(place, String::new());
+            row.resize(index, String::new());
             row.push(point.y.to_string());
         }
     }
@@ -237,39 +248,46 @@ fn table(columns: &[(String, Vec<Point>)]) -> String {
     text
 }
 
-/// The events with which faults begin and end, of a run of any length.
+/// A trace sink that keeps only the start and end events of faults.
 #[derive(Default)]
-struct FaultEvents(Vec<(SimTime, What)>);
+struct FaultEvents(Vec<(SimTime, TraceEventKind)>);
 
-impl Sink for FaultEvents {
-    fn take(&mut self, records: &[Record], _: &[String]) -> ControlFlow<()> {
+impl TraceSink for FaultEvents {
+    fn write_chunk(&mut self, records: &[TraceEvent], _: &[String]) -> ControlFlow<()> {
         let events = records.iter().filter(|record| {
             matches!(
                 record.what,
-                What::Fault(_) | What::Crash(_) | What::Over(_) | What::Recover(_)
+                TraceEventKind::Fault(_)
+                    | TraceEventKind::Crash(_)
+                    | TraceEventKind::Over(_)
+                    | TraceEventKind::Recover(_)
             )
         });
         self.0.extend(events.map(|record| (record.at, record.what)));
         ControlFlow::Continue(())
     }
 
-    fn end(&mut self, _: u64) {}
+    fn finish(&mut self, _: u64) {}
 }
 
-/// When faults were at work, but those that were so all the time; and what they were.
-fn faults(scenario: &Scenario, events: &FaultEvents, end: u64) -> (Vec<Shade>, Vec<String>) {
-    let mut spans: BTreeMap<u32, Vec<(u64, u64)>> = BTreeMap::new();
-    for (at, what) in &events.0 {
+/// Returns the intervals and names of the faults that were active for part of the run.
+fn fault_intervals(
+    scenario: &Scenario,
+    events: &FaultEvents,
+    end: u64,
+) -> (Vec<Shade>, Vec<String>) {
+    let mut intervals: BTreeMap<u32, Vec<(u64, u64)>> = BTreeMap::new();
+    for (at, kind) in &events.0 {
         let at = at.as_nanos();
-        match *what {
-            What::Fault(fault) | What::Crash(fault) => {
-                let spans = spans.entry(fault).or_default();
-                if spans.last().is_none_or(|(_, until)| *until < at) {
-                    spans.push((at, end));
+        match *kind {
+            TraceEventKind::Fault(fault) | TraceEventKind::Crash(fault) => {
+                let intervals = intervals.entry(fault).or_default();
+                if intervals.last().is_none_or(|(_, until)| *until < at) {
+                    intervals.push((at, end));
                 }
             }
-            What::Over(fault) | What::Recover(fault) => {
-                if let Some((_, until)) = spans.entry(fault).or_default().last_mut() {
+            TraceEventKind::Over(fault) | TraceEventKind::Recover(fault) => {
+                if let Some((_, until)) = intervals.entry(fault).or_default().last_mut() {
                     *until = at;
                 }
             }
@@ -278,17 +296,20 @@ fn faults(scenario: &Scenario, events: &FaultEvents, end: u64) -> (Vec<Shade>, V
     }
     let names = fault_names(scenario);
     let (mut shades, mut notes) = (Vec::new(), Vec::new());
-    for (fault, spans) in spans {
-        let some: Vec<_> = spans.into_iter().filter(|span| *span != (0, end)).collect();
+    for (fault, intervals) in intervals {
+        let partial: Vec<_> = intervals
+            .into_iter()
+            .filter(|interval| *interval != (0, end))
+            .collect();
         let name = usize::try_from(fault)
             .ok()
-            .and_then(|place| names.get(place));
-        if let (Some(name), false) = (name, some.is_empty()) {
+            .and_then(|index| names.get(index));
+        if let (Some(name), false) = (name, partial.is_empty()) {
             notes.push(format!("Shaded: {name}."));
         }
-        shades.extend(some.into_iter().map(|(from, to)| Shade {
-            from: Figure::Whole(from).number(),
-            to: Figure::Whole(to).number(),
+        shades.extend(partial.into_iter().map(|(from, to)| Shade {
+            from: MetricValue::Whole(from).number(),
+            to: MetricValue::Whole(to).number(),
         }));
     }
     (shades, notes)

@@ -1,64 +1,64 @@
-//! Reading scenarios: all files, their variants and the overrides of the command line, before anything runs.
+//! Loads and validates all scenario files, variants and overrides before anything runs.
 
 use std::path::PathBuf;
 use std::sync::LazyLock;
 
 use scenarios::format::{
-    Entry, Look, Overrides, Problem, Reading, Scenario, Severity, SourceId, Sources, Variant,
-    human, read,
+    Diagnostic, Look, Overrides, ReadResult, RegistryEntry, Scenario, Severity, SourceId, Sources,
+    Variant, human, read,
 };
 use scenarios::registry::Registry;
 
-use crate::args::Overriding;
+use crate::args::OverrideArgs;
+use crate::console::Console;
 use crate::exit::Exit;
 use crate::files::{self, ReadError};
-use crate::out::Out;
 
 /// A scenario or a variant that is about to run.
-pub struct Planned {
+pub struct PlannedRun {
     pub scenario: Scenario,
     pub file: String,
     pub variant: Option<String>,
-    /// The command that runs it again, if that is not `run` with the same arguments.
-    pub again: Option<String>,
-    /// The folder with what others have seen, if they handed over this very run.
-    pub handed_over: Option<PathBuf>,
-    /// What it was read from.
+    /// The command that reproduces it, if that is not `run` with the same arguments.
+    pub reproduce_command: Option<String>,
+    /// The unpacked bundle that it came from, if it is unchanged.
+    pub bundle_dir: Option<PathBuf>,
+    /// Its source file.
     source: SourceId,
     overrides: Overrides,
 }
 
-impl Planned {
-    /// A scenario that was made here, as if it were a file at `path`; none if it cannot be read.
-    pub fn of_text(
+impl PlannedRun {
+    /// Reads a generated scenario as if it were a file at `path`. Returns `None` if it is invalid.
+    pub fn from_text(
         sources: &mut Sources,
         path: &str,
         text: String,
-        registry: &[&dyn Entry],
-    ) -> Option<Planned> {
+        registry: &[&dyn RegistryEntry],
+    ) -> Option<PlannedRun> {
         let source = sources.add(path, text);
         let overrides = Overrides::default();
         let scenario = read(sources, source, &overrides, registry).scenario?;
-        Some(Planned {
+        Some(PlannedRun {
             scenario,
             file: path.to_owned(),
             variant: None,
-            again: None,
-            handed_over: None,
+            reproduce_command: None,
+            bundle_dir: None,
             source,
             overrides,
         })
     }
 
-    /// The same with another seed, or what is wrong with it then. `last` is the scenario with the seed before, which saves reading the
-    /// file again if nothing else depends on the seed.
+    /// Returns the scenario with another seed, or its diagnostics. `last` is reused if nothing else depends on the
+    /// seed.
     pub fn with_seed(
         &self,
         sources: &mut Sources,
         registry: &Registry,
         seed: u64,
         last: Option<Scenario>,
-    ) -> Result<Planned, Vec<Problem>> {
+    ) -> Result<PlannedRun, Vec<Diagnostic>> {
         let mut overrides = self.overrides.clone();
         let set = sources.add("--seeds", format!("seed={seed}"));
         overrides.sets.push(set);
@@ -66,51 +66,51 @@ impl Planned {
             Some(scenario) => scenario,
             None => {
                 let reading = read(sources, self.source, &overrides, registry.entries());
-                reading.scenario.ok_or(reading.problems)?
+                reading.scenario.ok_or(reading.diagnostics)?
             }
         };
-        Ok(Planned {
+        Ok(PlannedRun {
             scenario,
             file: self.file.clone(),
             variant: self.variant.clone(),
-            again: None,
-            handed_over: None,
+            reproduce_command: None,
+            bundle_dir: None,
             source: self.source,
             overrides,
         })
     }
 }
 
-/// Reads all files and their variants; complains of everything that is wrong before anything runs.
+/// Reads all files and their variants, and reports every error.
 pub fn plan(
-    out: Out,
+    out: Console,
     registry: &Registry,
     files: &[PathBuf],
-    overriding: &Overriding,
-) -> Result<(Sources, Vec<Planned>), Exit> {
-    let mut sources = files::graphs(registry);
+    override_args: &OverrideArgs,
+) -> Result<(Sources, Vec<PlannedRun>), Exit> {
+    let mut sources = files::library_sources(registry);
     let (mut planned, mut errors) = (Vec::new(), 0_usize);
     let found = files::find(registry, files).map_err(|error| {
-        out.complain(format_args!("error: {error}"));
+        out.eprintln(format_args!("error: {error}"));
         Exit::Io
     })?;
-    let overrides = overrides(&mut sources, overriding);
-    let mut told = Vec::new();
+    let overrides = overrides(&mut sources, override_args);
+    let mut reported = Vec::new();
     for path in found {
-        let text = match files::text(registry, &path) {
+        let text = match files::read_scenario(registry, &path) {
             Ok(text) => text,
             Err(ReadError::Content(error)) => {
-                out.complain(format_args!("error: {error}\n"));
+                out.eprintln(format_args!("error: {error}\n"));
                 errors += 1;
                 continue;
             }
             Err(ReadError::System(error)) => {
-                out.complain(format_args!("error: {error}"));
+                out.eprintln(format_args!("error: {error}"));
                 return Err(Exit::Io);
             }
         };
         let file = sources.add(path.display().to_string(), text);
-        let mut take = |sources: &mut Sources, variant: Option<String>| -> Vec<Variant> {
+        let mut load = |sources: &mut Sources, variant: Option<String>| -> Vec<Variant> {
             let chosen = variant
                 .as_ref()
                 .map(|name| sources.add("--variant", name.as_str()));
@@ -118,75 +118,78 @@ pub fn plan(
                 variant: chosen,
                 ..overrides.clone()
             };
-            let Reading {
+            let ReadResult {
                 scenario,
                 variants,
-                problems,
+                diagnostics,
             } = read(sources, file, &overrides, registry.entries());
-            for problem in problems {
-                // The same mistake shows in every variant of a file.
-                if !told.contains(&problem) {
-                    out.complain(format_args!("{}\n", human(sources, &problem, look_of(out))));
-                    errors += usize::from(problem.severity == Severity::Error);
-                    told.push(problem);
+            for diagnostic in diagnostics {
+                // The same error appears in every variant of a file.
+                if !reported.contains(&diagnostic) {
+                    out.eprintln(format_args!(
+                        "{}\n",
+                        human(sources, &diagnostic, diagnostic_style(out))
+                    ));
+                    errors += usize::from(diagnostic.severity == Severity::Error);
+                    reported.push(diagnostic);
                 }
             }
             if let Some(scenario) = scenario {
-                planned.push(Planned {
+                planned.push(PlannedRun {
                     scenario,
                     file: path.display().to_string(),
                     variant,
-                    again: None,
-                    handed_over: None,
+                    reproduce_command: None,
+                    bundle_dir: None,
                     source: file,
                     overrides,
                 });
             }
             variants
         };
-        let variants = take(&mut sources, overriding.variant.clone());
-        if overriding.all_variants {
+        let variants = load(&mut sources, override_args.variant.clone());
+        if override_args.all_variants {
             for variant in variants {
-                take(&mut sources, Some(variant.name));
+                load(&mut sources, Some(variant.name));
             }
         }
     }
     match errors {
         0 => {
-            let silent = planned.iter().map(|planned| &planned.scenario);
-            for scenario in silent.filter(|scenario| scenario.expect.is_empty()) {
+            let scenarios = planned.iter().map(|planned| &planned.scenario);
+            for scenario in scenarios.filter(|scenario| scenario.expect.is_empty()) {
                 out.note(format_args!(
-                    "warning: {}: it has no `expect`, so nothing can fail (`{} list properties` shows what can be promised)",
+                    "warning: {}: the scenario has no `expect`, so it cannot fail (see `{} list properties`)",
                     scenario.name,
                     program()
                 ));
             }
             return Ok((sources, planned));
         }
-        1 => out.complain("nothing was run: 1 error"),
-        n => out.complain(format_args!("nothing was run: {n} errors")),
+        1 => out.eprintln("nothing was run: 1 error"),
+        n => out.eprintln(format_args!("nothing was run: {n} errors")),
     }
     Err(Exit::Usage)
 }
 
-/// How diagnostics look.
-pub fn look_of(out: Out) -> Look {
-    if out.colours_errors() {
+/// Returns the style of diagnostics.
+pub fn diagnostic_style(out: Console) -> Look {
+    if out.colors_errors() {
         Look::Coloured
     } else {
         Look::Plain
     }
 }
 
-/// The overrides of the command line; each is a source of its own, so that a mistake in it is shown like one in a file.
-pub fn overrides(sources: &mut Sources, args: &Overriding) -> Overrides {
+/// Registers each command-line override as a source, so that its errors are shown like those in a file.
+pub fn overrides(sources: &mut Sources, args: &OverrideArgs) -> Overrides {
     let mut add = |name: &str, text: &str| -> SourceId { sources.add(name, text) };
     let mut sets: Vec<SourceId> = args.set.iter().map(|text| add("--set", text)).collect();
     if let Some(seed) = args.seed {
         sets.push(add("--seed", &format!("seed={seed}")));
     }
     if let Some(level) = args.trace {
-        sets.push(add("--trace", &format!("trace={}", level.word())));
+        sets.push(add("--trace", &format!("trace={}", level.keyword())));
     }
     Overrides {
         variant: None,
@@ -208,30 +211,30 @@ pub fn overrides(sources: &mut Sources, args: &Overriding) -> Overrides {
     }
 }
 
-/// The words of a command that choose this variant and override the scenario as it was.
-pub fn words(planned: &Planned, overriding: &Overriding) -> Vec<String> {
-    let Planned {
+/// Returns the arguments that reproduce this variant and its overrides.
+pub fn arguments(planned: &PlannedRun, override_args: &OverrideArgs) -> Vec<String> {
+    let PlannedRun {
         scenario,
         file,
         variant,
         ..
     } = planned;
-    words_of(file, variant.as_deref(), scenario.seed, overriding)
+    arguments_for(file, variant.as_deref(), scenario.seed, override_args)
 }
 
-/// The same for a file, a variant and a seed.
-pub fn words_of(
+/// Returns the arguments that reproduce a file, variant and seed.
+pub fn arguments_for(
     file: &str,
     variant: Option<&str>,
     seed: u64,
-    overriding: &Overriding,
+    override_args: &OverrideArgs,
 ) -> Vec<String> {
-    let mut words = vec![file.to_owned()];
+    let mut arguments = vec![file.to_owned()];
     if let Some(variant) = variant {
-        words.extend(["--variant".to_owned(), variant.to_owned()]);
+        arguments.extend(["--variant".to_owned(), variant.to_owned()]);
     }
-    words.extend(["--seed".to_owned(), seed.to_string()]);
-    let Overriding {
+    arguments.extend(["--seed".to_owned(), seed.to_string()]);
+    let OverrideArgs {
         params,
         set,
         without,
@@ -239,7 +242,7 @@ pub fn words_of(
         no_expect_violation,
         trace,
         ..
-    } = overriding;
+    } = override_args;
     for (flag, values) in [
         ("-p", params),
         ("--set", set),
@@ -247,32 +250,36 @@ pub fn words_of(
         ("--expect", expect),
     ] {
         for value in values {
-            words.extend([flag.to_owned(), value.clone()]);
+            arguments.extend([flag.to_owned(), value.clone()]);
         }
     }
     if *no_expect_violation {
-        words.push("--no-expect-violation".to_owned());
+        arguments.push("--no-expect-violation".to_owned());
     }
     if let Some(level) = trace {
-        words.extend(["--trace".to_owned(), level.word().to_lowercase()]);
+        arguments.extend(["--trace".to_owned(), level.keyword().to_lowercase()]);
     }
-    words
+    arguments
 }
 
-/// What people type to run this program: its name, or Cargo's word for the program of the crate that they are in.
+/// Returns the command that starts this program: its name, or `cargo run --` inside its crate.
 pub fn program() -> &'static str {
     static PROGRAM: LazyLock<&str> = LazyLock::new(|| {
         let path = std::env::current_exe().unwrap_or_default();
-        let is_own = path.file_stem().is_some_and(|name| name != "stormglass");
-        if is_own { "cargo run --" } else { "stormglass" }
+        let is_user_crate = path.file_stem().is_some_and(|name| name != "stormglass");
+        if is_user_crate {
+            "cargo run --"
+        } else {
+            "stormglass"
+        }
     });
     &PROGRAM
 }
 
-/// Words as a shell reads them back.
-pub fn command(words: &[String]) -> String {
-    let words: Vec<String> = words.iter().map(|word| quoted(word)).collect();
-    words.join(" ")
+/// Joins arguments into a quoted shell command.
+pub fn shell_join(arguments: &[String]) -> String {
+    let arguments: Vec<String> = arguments.iter().map(|word| quoted(word)).collect();
+    arguments.join(" ")
 }
 
 /// Quotes a word for a POSIX shell, or for PowerShell on Windows.

@@ -1,5 +1,5 @@
-//! `stormglass run --profile`: where the time of the computer went. The simulator shows what it is doing; a second thread
-//! looks now and then, and counts.
+//! `stormglass run --profile`: a sampling profiler. A second thread periodically reads the simulator's current
+//! activity.
 
 use std::fmt;
 use std::sync::mpsc::{RecvTimeoutError, channel};
@@ -9,48 +9,48 @@ use std::time::{Duration, Instant};
 use scenarios::run::Run;
 use sim_core::sim::{Activity, CurrentActivity};
 
-/// How long the second thread waits before it looks again.
-const EVERY: Duration = Duration::from_micros(100);
-/// A run that is quicker is repeated, as it is the same each time: of a few looks the shares would mean little.
-const AT_LEAST: Duration = Duration::from_millis(500);
+/// Sampling interval.
+const SAMPLE_INTERVAL: Duration = Duration::from_micros(100);
+/// Minimum profiling time. Shorter runs are repeated to collect enough samples.
+const MIN_DURATION: Duration = Duration::from_millis(500);
 
-/// How often the simulator was seen doing each thing.
+/// Sample counts by activity.
 pub struct Profile {
-    /// By the number of what it was doing.
-    seen: [u64; Activity::ALL.len()],
-    /// How long the first run took, with all that comes before and after the simulation.
+    /// Counts, indexed by activity.
+    samples: [u64; Activity::ALL.len()],
+    /// Wall-clock time of the first run, including setup and reporting.
     pub first: Duration,
-    all: Duration,
+    total: Duration,
     runs: u32,
     events: u64,
 }
 
 impl Profile {
-    /// Runs something that says what it is doing, and looks at that; more than once if that was too quick.
-    pub fn of(mut run: impl FnMut(CurrentActivity) -> Run) -> (Run, Profile) {
+    /// Profiles a function that reports its activity, repeating it if necessary.
+    pub fn measure(mut run: impl FnMut(CurrentActivity) -> Run) -> (Run, Profile) {
         let activity = CurrentActivity::default();
         let (stop, stopped) = channel::<()>();
-        let watched = activity.clone();
-        let watcher = thread::spawn(move || {
-            let mut seen = [0; Activity::ALL.len()];
-            while stopped.recv_timeout(EVERY) == Err(RecvTimeoutError::Timeout) {
-                seen[watched.read() as usize] += 1;
+        let sampled = activity.clone();
+        let sampler = thread::spawn(move || {
+            let mut samples = [0; Activity::ALL.len()];
+            while stopped.recv_timeout(SAMPLE_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                samples[sampled.read() as usize] += 1;
             }
-            seen
+            samples
         });
         let started = Instant::now();
         let first = run(activity.clone());
-        let took = started.elapsed();
+        let elapsed = started.elapsed();
         let mut runs = 1;
-        while started.elapsed() < AT_LEAST {
+        while started.elapsed() < MIN_DURATION {
             run(activity.clone());
             runs += 1;
         }
         drop(stop);
         let profile = Profile {
-            seen: watcher.join().unwrap_or_default(),
-            first: took,
-            all: started.elapsed(),
+            samples: sampler.join().unwrap_or_default(),
+            first: elapsed,
+            total: started.elapsed(),
             runs,
             events: first.metrics.events,
         };
@@ -58,27 +58,24 @@ impl Profile {
     }
 }
 
-/// What each of them is, in the words of the report.
-fn meaning(doing: Activity) -> (&'static str, &'static str) {
-    match doing {
-        Activity::Queue => ("queue", "finding out what is next"),
+/// Returns the report's description of an activity.
+fn describe(activity: Activity) -> (&'static str, &'static str) {
+    match activity {
+        Activity::Queue => ("queue", "scheduling the next event"),
         Activity::Protocol => ("protocol", "handlers"),
-        Activity::Network => ("network", "what becomes of each message"),
-        Activity::Properties => ("properties", "judging them"),
+        Activity::Network => ("network", "delay, loss and delivery of messages"),
+        Activity::Properties => ("properties", "property checkers"),
         Activity::Trace => ("trace", "recording"),
         Activity::Engine => ("engine", "numbers, counters, fingerprint, timers, faults"),
-        Activity::Nothing => (
-            "around it",
-            "setting up, counting steps, the verdict, files",
-        ),
+        Activity::Idle => ("other", "setup, step counting, verdict, files"),
     }
 }
 
 impl fmt::Display for Profile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let looks: u64 = self.seen.iter().sum();
-        let share = |seen: u64| seen as f64 / looks.max(1) as f64;
-        let seconds = self.all.as_secs_f64();
+        let total_samples: u64 = self.samples.iter().sum();
+        let share = |samples: u64| samples as f64 / total_samples.max(1) as f64;
+        let seconds = self.total.as_secs_f64();
         let times = if self.runs == 1 {
             "once".to_owned()
         } else {
@@ -86,24 +83,29 @@ impl fmt::Display for Profile {
         };
         writeln!(
             f,
-            "where the time went: {seconds:.2} s, run {times}, {looks} samples"
+            "profile: {seconds:.2}s, run {times}, {total_samples} samples"
         )?;
         let mut all = Activity::ALL;
-        all.sort_by_key(|doing| std::cmp::Reverse(self.seen[*doing as usize]));
-        for doing in all {
-            let seen = self.seen[doing as usize];
-            if seen > 0 {
-                let (name, meaning) = meaning(doing);
-                writeln!(f, "  {:5.1} %  {name:<10}  {meaning}", 100.0 * share(seen))?;
+        all.sort_by_key(|activity| std::cmp::Reverse(self.samples[*activity as usize]));
+        for activity in all {
+            let samples = self.samples[activity as usize];
+            if samples > 0 {
+                let (name, meaning) = describe(activity);
+                writeln!(
+                    f,
+                    "  {:5.1}%  {name:<10}  {meaning}",
+                    100.0 * share(samples)
+                )?;
             }
         }
-        let running = seconds * (1.0 - share(self.seen[Activity::Nothing as usize]));
+        let running = seconds * (1.0 - share(self.samples[Activity::Idle as usize]));
         let events = self.events as f64 * f64::from(self.runs);
         if running > 0.0 && events > 0.0 {
-            let (each, a_second) = (running / events * 1e9, events / running / 1e6);
+            let (ns_per_event, millions_per_second) =
+                (running / events * 1e9, events / running / 1e6);
             writeln!(
                 f,
-                "  {each:.0} ns an event in the simulation, {a_second:.1} million events a second"
+                "  {ns_per_event:.0}ns per simulated event, {millions_per_second:.1} million events per second"
             )?;
         }
         Ok(())
@@ -115,24 +117,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tells_shares_the_largest_first_and_what_an_event_took() {
-        let mut seen = [0; Activity::ALL.len()];
-        seen[Activity::Nothing as usize] = 50;
-        seen[Activity::Queue as usize] = 30;
-        seen[Activity::Protocol as usize] = 20;
+    fn prints_shares_in_descending_order_and_time_per_event() {
+        let mut samples = [0; Activity::ALL.len()];
+        samples[Activity::Idle as usize] = 50;
+        samples[Activity::Queue as usize] = 30;
+        samples[Activity::Protocol as usize] = 20;
         let profile = Profile {
-            seen,
+            samples,
             first: Duration::from_millis(500),
-            all: Duration::from_secs(1),
+            total: Duration::from_secs(1),
             runs: 2,
             events: 1_000_000,
         };
         let expected = "\
-where the time went: 1.00 s, run 2 times, 100 samples
-   50.0 %  around it   setting up, counting steps, the verdict, files
-   30.0 %  queue       finding out what is next
-   20.0 %  protocol    handlers
-  250 ns an event in the simulation, 4.0 million events a second
+profile: 1.00s, run 2 times, 100 samples
+   50.0%  other       setup, step counting, verdict, files
+   30.0%  queue       scheduling the next event
+   20.0%  protocol    handlers
+  250ns per simulated event, 4.0 million events per second
 ";
         assert_eq!(profile.to_string(), expected);
     }

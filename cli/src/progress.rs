@@ -1,37 +1,37 @@
-//! Progress of long work, on standard error: a bar on a terminal, elsewhere a plain line now and then.
+//! Progress reporting on standard error: a bar on a terminal, and periodic lines otherwise.
 
 use std::io::{IsTerminal, stderr};
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-/// Off a terminal a line is printed this often, and only for work that takes longer.
-const EVERY: Duration = Duration::from_secs(10);
+/// Interval between progress lines when standard error is not a terminal.
+const LINE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Counts pieces of work as they are done.
+/// A progress indicator.
 pub struct Progress {
     bar: ProgressBar,
     plain: bool,
-    /// None if nobody knows how much it will be.
+    /// Total number of steps, if it is known.
     total: Option<u64>,
-    what: String,
-    last: Instant,
+    message: String,
+    last_printed: Instant,
     started: Instant,
 }
 
 impl Progress {
-    /// For `total` pieces of work; silent if `quiet`, or if there is but one.
+    /// Creates an indicator for `total` steps. It is silent if `quiet` or if there is only one step.
     pub fn new(total: usize, quiet: bool) -> Progress {
         let total = total as u64;
-        Progress::of(Some(total), quiet || total < 2)
+        Progress::with_total(Some(total), quiet || total < 2)
     }
 
-    /// For work whose end nobody knows.
-    pub fn endless(quiet: bool) -> Progress {
-        Progress::of(None, quiet)
+    /// Creates an indicator for an unknown number of steps.
+    pub fn unbounded(quiet: bool) -> Progress {
+        Progress::with_total(None, quiet)
     }
 
-    fn of(total: Option<u64>, quiet: bool) -> Progress {
+    fn with_total(total: Option<u64>, quiet: bool) -> Progress {
         let terminal = stderr().is_terminal();
         let bar = ProgressBar::with_draw_target(total, ProgressDrawTarget::hidden());
         if !quiet && terminal {
@@ -48,46 +48,46 @@ impl Progress {
             bar,
             plain: !quiet && !terminal,
             total,
-            what: String::new(),
-            last: Instant::now(),
+            message: String::new(),
+            last_printed: Instant::now(),
             started: Instant::now(),
         }
     }
 
-    /// Says what is being done now.
-    pub fn now(&mut self, what: &str) {
-        self.bar.set_message(what.to_owned());
-        self.what = what.to_owned();
+    /// Sets the label of the current step.
+    pub fn set_message(&mut self, message: &str) {
+        self.bar.set_message(message.to_owned());
+        self.message = message.to_owned();
     }
 
-    /// One piece is done.
-    pub fn done(&mut self) {
+    /// Advances by one step.
+    pub fn increment(&mut self) {
         self.bar.inc(1);
-        if self.plain && self.last.elapsed() >= EVERY {
-            self.last = Instant::now();
+        if self.plain && self.last_printed.elapsed() >= LINE_INTERVAL {
+            self.last_printed = Instant::now();
             let (done, seconds) = (self.bar.position().max(1), self.started.elapsed().as_secs());
-            let what = match self.what.as_str() {
+            let message = match self.message.as_str() {
                 "" => String::new(),
-                what => format!("{what}: "),
+                message => format!("{message}: "),
             };
             let line = match self.total {
                 Some(total) => {
                     let left = seconds * total.saturating_sub(done) / done;
-                    format!("{what}{done}/{total} runs, {seconds} s, about {left} s left")
+                    format!("{message}{done}/{total} runs, {seconds} s, about {left} s left")
                 }
-                None => format!("{what}{done} runs, {seconds} s"),
+                None => format!("{message}{done} runs, {seconds} s"),
             };
-            crate::out::Out::new(crate::out::Colour::Never, false).complain(line);
+            crate::console::Console::new(crate::console::ColorChoice::Never, false).eprintln(line);
         }
     }
 
-    /// All is done: the bar goes away.
+    /// Removes the bar.
     pub fn finish(&self) {
         self.bar.finish_and_clear();
     }
 
-    /// Runs `print` while the bar is out of the way.
-    pub fn around(&self, print: impl FnOnce()) {
+    /// Hides the bar while `print` runs.
+    pub fn suspend(&self, print: impl FnOnce()) {
         self.bar.suspend(print);
     }
 }

@@ -1,4 +1,4 @@
-//! `stormglass report`: the results of sweeps as a page, from which one comes to runs that show them; or a folder of runs.
+//! `stormglass report`: an HTML report of sweeps with links to example runs, or of a directory of runs.
 
 use std::fs;
 use std::io;
@@ -6,72 +6,72 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use scenarios::registry::Registry;
-use scenarios::sweep::{Point, Row, example, points};
-use viz::report::{Linked, Runs, Section, page};
+use scenarios::sweep::{RunRow, SweepPoint, example_path, points};
+use viz::report::{PointLinks, RunLinks, Section, page};
 use viz::results::{ChartSpec, Results, ResultsError};
 
+use crate::console::Console;
 use crate::exit::Exit;
-use crate::folder_of_runs::{self, is_folder_of_runs};
-use crate::out::Out;
-use crate::plot::{across, column, read, refused, together};
-use crate::view::page_of;
+use crate::plot::{column, combined_chart, read, report_error, x_column};
+use crate::run_index::{self, is_runs_directory};
+use crate::view::render_scenario;
 use crate::write::write_file;
 
-/// `stormglass report`
+/// Arguments of `stormglass report`.
 #[derive(Clone, Debug, Args)]
 pub struct ReportArgs {
-    /// Folders that sweeps have written, or `latest`; several are drawn on the same axes. Or a folder of runs: `runs`
+    /// Sweep directories or `latest`, plotted on the same axes; or a directory of runs
     #[arg(required = true, value_name = "RESULTS")]
     pub results: Vec<PathBuf>,
-    /// What is varied; else the only parameter that was, or `n`
+    /// Parameter on the x-axis [default: the only varied parameter, or `n`]
     #[arg(short, value_name = "COLUMN")]
     pub x: Option<String>,
-    /// The metrics, a picture each; else messages, bytes, and steps if they were measured
+    /// Metrics, one chart each [default: messages, bytes, and steps if measured]
     #[arg(short = 'y', value_name = "METRIC")]
     pub metrics: Vec<String>,
-    /// What tells the lines apart: a parameter, `variant` or `protocol`
+    /// Plot one series per value of a parameter, `variant` or `protocol`
     #[arg(long, value_name = "COLUMN")]
     pub by: Option<String>,
-    /// Where `latest` is
+    /// Directory of the run directories
     #[arg(long, value_name = "DIR", default_value = "runs")]
     pub runs: PathBuf,
-    /// Where the page goes; those of single runs, to which it links, go into `report.runs` beside it
+    /// Output file; linked trace viewers go into `report.runs` next to it
     #[arg(short, long, value_name = "FILE", default_value = "report.html")]
     pub output: PathBuf,
-    /// Replace a file that is not from Stormglass
+    /// Overwrite a file that Stormglass did not create
     #[arg(long)]
     pub force: bool,
 }
 
-/// The folder beside a report in which the pages of single runs are. Reports of the same runs share them.
-const PAGES: &str = "report.runs";
+/// Directory of the linked trace viewers, shared by reports of the same runs.
+const VIEWER_DIR: &str = "report.runs";
 
-/// Longer runs have no page here: a report would have to wait for them.
-const EVENTS_MAX: f64 = 50_000.0;
+/// Maximum number of events of a run that gets a trace viewer.
+const MAX_EVENTS: f64 = 50_000.0;
 
-/// Writes a page with a picture of each metric against what the sweeps vary.
-pub fn report(out: Out, registry: &Registry, args: &ReportArgs) -> Exit {
-    if let [folder] = args.results.as_slice()
-        && is_folder_of_runs(folder)
+/// Writes a report with one chart per metric.
+pub fn report(out: Console, registry: &Registry, args: &ReportArgs) -> Exit {
+    if let [dir] = args.results.as_slice()
+        && is_runs_directory(dir)
     {
-        return report_runs(out, registry, folder, args);
+        return report_runs(out, registry, dir, args);
     }
     let read = read(out, &args.results, &args.runs);
     let read = read.and_then(|results| Ok((sections(registry, &results, args)?, results)));
     let (sections, results) = match read {
         Ok(read) => read,
-        Err(error) => return refused(out, registry, &error),
+        Err(error) => return report_error(out, registry, &error),
     };
-    let beside = args.output.with_file_name(PAGES);
-    let folders = args.results.iter().map(|folder| match folder.to_str() {
-        Some("latest") => scenarios::folder::latest(&args.runs),
-        _ => folder.clone(),
+    let viewer_dir = args.output.with_file_name(VIEWER_DIR);
+    let dirs = args.results.iter().map(|dir| match dir.to_str() {
+        Some("latest") => scenarios::run_directory::latest(&args.runs),
+        _ => dir.clone(),
     });
-    let examples = folders.zip(&results).map(|(folder, results)| Examples {
+    let examples = dirs.zip(&results).map(|(dir, results)| Examples {
         registry,
-        folder,
+        dir,
         results,
-        beside: &beside,
+        viewer_dir: &viewer_dir,
     });
     let runs = examples
         .map(|examples| examples.runs())
@@ -79,7 +79,7 @@ pub fn report(out: Out, registry: &Registry, args: &ReportArgs) -> Exit {
     let runs = match runs {
         Ok(runs) => runs,
         Err(error) => {
-            out.complain(format_args!("error: {error}"));
+            out.eprintln(format_args!("error: {error}"));
             return Exit::Io;
         }
     };
@@ -97,19 +97,19 @@ pub fn report(out: Out, registry: &Registry, args: &ReportArgs) -> Exit {
     write_file(out, &args.output, html.as_bytes(), args.force)
 }
 
-fn report_runs(out: Out, registry: &Registry, folder: &Path, args: &ReportArgs) -> Exit {
+fn report_runs(out: Console, registry: &Registry, dir: &Path, args: &ReportArgs) -> Exit {
     if args.x.is_some() || args.by.is_some() || !args.metrics.is_empty() {
-        out.complain("error: -x, -y and --by are for sweeps, and this is a folder of runs");
+        out.eprintln("error: -x, -y and --by apply to sweeps, but this is a directory of runs");
         return Exit::Usage;
     }
-    let beside = args.output.with_file_name(PAGES);
-    match folder_of_runs::runs(out, registry, folder, (&beside, PAGES), EVENTS_MAX) {
+    let viewer_dir = args.output.with_file_name(VIEWER_DIR);
+    match run_index::runs(out, registry, dir, (&viewer_dir, VIEWER_DIR), MAX_EVENTS) {
         Ok(runs) => {
             let html = page("Stormglass", "", &[], &[runs]);
             write_file(out, &args.output, html.as_bytes(), args.force)
         }
         Err((error, exit)) => {
-            out.complain(format_args!("error: {error}"));
+            out.eprintln(format_args!("error: {error}"));
             exit
         }
     }
@@ -120,53 +120,53 @@ fn sections(
     results: &[Results],
     args: &ReportArgs,
 ) -> Result<Vec<Section>, ResultsError> {
-    let x = across(results, args.x.as_deref());
+    let x = x_column(results, args.x.as_deref());
     let section = |metric: &str| {
-        let ask = ChartSpec {
+        let spec = ChartSpec {
             by: args.by.as_deref(),
             fit: true,
             ..ChartSpec::new(x, metric).log()
         };
-        let chart = together(results, &ask)?;
-        let words = String::new();
-        Ok(Section { chart, words })
+        let chart = combined_chart(results, &spec)?;
+        let caption = String::new();
+        Ok(Section { chart, caption })
     };
     if !args.metrics.is_empty() {
-        let asked = args.metrics.iter().map(|metric| column(registry, metric));
-        return asked.map(|metric| section(&metric)).collect();
+        let columns = args.metrics.iter().map(|metric| column(registry, metric));
+        return columns.map(|metric| section(&metric)).collect();
     }
     let mut sections = vec![section("messages")?];
     match section("steps") {
-        // They are measured where somebody asks for them.
-        Err(ResultsError::Nothing { .. }) => (),
+        // These metrics are measured only on request.
+        Err(ResultsError::NoData { .. }) => (),
         steps => sections.push(steps?),
     }
     sections.push(section("bytes")?);
     Ok(sections)
 }
 
-/// The runs of a sweep that show what it has found.
+/// The example runs of a sweep.
 struct Examples<'a> {
     registry: &'a Registry,
-    /// That of the sweep.
-    folder: PathBuf,
+    /// The sweep's directory.
+    dir: PathBuf,
     results: &'a Results,
-    /// Where their pages go.
-    beside: &'a Path,
+    /// Directory for their trace viewers.
+    viewer_dir: &'a Path,
 }
 
 impl Examples<'_> {
-    /// Writes their pages, and lists them point by point.
-    fn runs(&self) -> io::Result<Runs> {
-        let rows = fs::read_to_string(self.folder.join("runs.jsonl")).unwrap_or_default();
-        let rows: Vec<Row> = rows.lines().filter_map(Row::parse).collect();
+    /// Writes the viewers and lists them by point.
+    fn runs(&self) -> io::Result<RunLinks> {
+        let rows = fs::read_to_string(self.dir.join("runs.jsonl")).unwrap_or_default();
+        let rows: Vec<RunRow> = rows.lines().filter_map(RunRow::parse).collect();
         let points = points(&rows);
         let has_variants = points.iter().any(|point| !point.variant().is_empty());
-        let axes = self.results.about.axes.iter().map(|axis| axis.name.clone());
-        let mut head: Vec<String> = axes.collect();
+        let axes = self.results.info.axes.iter().map(|axis| axis.name.clone());
+        let mut header: Vec<String> = axes.collect();
         let mut linked = Vec::new();
         for point in &points {
-            let values = head.iter().map(|name| match point.param(name) {
+            let values = header.iter().map(|name| match point.param(name) {
                 Some(value) => value.to_string(),
                 None => String::new(),
             });
@@ -176,41 +176,41 @@ impl Examples<'_> {
             }
             let links = self.links(point)?;
             if !links.is_empty() {
-                linked.push(Linked {
+                linked.push(PointLinks {
                     values: cells,
                     links,
                 });
             }
         }
         if has_variants {
-            head.insert(0, "variant".to_owned());
+            header.insert(0, "variant".to_owned());
         }
-        let title = self.results.about.scenario.clone();
-        Ok(Runs {
+        let title = self.results.info.scenario.clone();
+        Ok(RunLinks {
             title,
-            head,
+            header,
             points: linked,
         })
     }
 
-    /// What to click, and where that leads.
-    fn links(&self, point: &Point<'_>) -> io::Result<Vec<(String, String)>> {
+    /// Returns the label and target of each link.
+    fn links(&self, point: &SweepPoint<'_>) -> io::Result<Vec<(String, String)>> {
         let mut links = Vec::new();
-        for (word, row) in ["one that passed", "one that did not"]
+        for (label, row) in ["a passing run", "a failing run"]
             .into_iter()
             .zip(point.examples())
         {
-            let is_short = |row: &&Row| row.number("events").is_some_and(|it| it <= EVENTS_MAX);
-            let Some(id) = row.filter(is_short).map(Row::id) else {
+            let is_short = |row: &&RunRow| row.number("events").is_some_and(|it| it <= MAX_EVENTS);
+            let Some(id) = row.filter(is_short).map(RunRow::id) else {
                 continue;
             };
-            let Some(page) = page_of(self.registry, &example(&self.folder, &id)) else {
+            let Some(page) = render_scenario(self.registry, &example_path(&self.dir, &id)) else {
                 continue;
             };
-            fs::create_dir_all(self.beside)?;
+            fs::create_dir_all(self.viewer_dir)?;
             let name = format!("{id}.html");
-            fs::write(self.beside.join(&name), page)?;
-            links.push((word.to_owned(), format!("{PAGES}/{name}")));
+            fs::write(self.viewer_dir.join(&name), page)?;
+            links.push((label.to_owned(), format!("{VIEWER_DIR}/{name}")));
         }
         Ok(links)
     }

@@ -1,82 +1,82 @@
-//! `stormglass run`: reads everything, then runs it, then says how it ended.
+//! `stormglass run`: loads scenarios, runs them and reports the verdicts.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use clap::Args;
-use scenarios::folder::{self, Files, Saved, TraceFile};
-use scenarios::format::{Scenario, Sources, Trace as Level, bytes_text};
+use scenarios::format::{Scenario, Sources, TraceLevel as Level, bytes_text};
 use scenarios::json;
 use scenarios::registry::Registry;
-use scenarios::run::{Options, Run, TooManyFaulty, Verdict};
-use scenarios::trace::Header;
-use sim_core::trace::fingerprint_text;
+use scenarios::run::{Run, RunOptions, TooManyFaulty, Verdict};
+use scenarios::run_directory::{self, Files, Saved, TraceFile};
+use scenarios::trace::TraceHeader;
+use sim_core::trace::format_fingerprint;
 
-use crate::args::{Overriding, size};
-use crate::build::build;
+use crate::args::{OverrideArgs, parse_size};
+use crate::build_id::build_id;
 use crate::bundle;
+use crate::console::Console;
 use crate::exit::Exit;
 use crate::files;
 use crate::interrupt;
-use crate::out::Out;
-use crate::plan::{self, Planned, plan, quoted};
+use crate::plan::{self, PlannedRun, plan, quoted};
 use crate::profile::Profile;
 use crate::progress::Progress;
-use crate::screen::{self, RunName};
-use crate::seeds::{Search, Seeds, search};
+use crate::run_report::{self, RunName};
+use crate::seeds::{SeedSearchResult, Seeds, search};
 
-/// `stormglass run`
+/// Arguments of `stormglass run`.
 #[derive(Clone, Debug, Args)]
 pub struct RunArgs {
-    /// Scenario files, folders of them, bundles of runs, or `-` for standard input
-    #[arg(required = true, value_name = "FILE|FOLDER")]
+    /// Scenario files, directories, bundles, or `-` for standard input
+    #[arg(required = true, value_name = "PATH")]
     pub files: Vec<PathBuf>,
     /// Overrides
     #[command(flatten)]
-    pub overriding: Overriding,
-    /// Run one seed after the other, and stop at the first that fails: `--seeds 1..100`, `--seeds 1,5,9`, `--seeds 100`
+    pub overriding: OverrideArgs,
+    /// Try these seeds in order, and stop at the first failure: `--seeds 1..100`, `--seeds 1,5,9`, `--seeds 100`
     #[arg(long, value_name = "SEEDS", conflicts_with_all = ["seed", "json", "profile"])]
     pub seeds: Option<Seeds>,
-    /// Run everything twice and stop at the first different event
+    /// Run twice to detect nondeterminism, and report the first differing event
     #[arg(long)]
     pub twice: bool,
-    /// A fault that never fired is an error: the run is inconclusive
+    /// Treat a run as inconclusive if one of its faults never fired
     #[arg(long)]
     pub strict: bool,
     /// Print one JSON document
     #[arg(long)]
     pub json: bool,
-    /// With so many bytes a trace takes no more events
-    #[arg(long, value_name = "SIZE", default_value = "2GiB", value_parser = size)]
+    /// Maximum size of a trace
+    #[arg(long, value_name = "SIZE", default_value = "2GiB", value_parser = parse_size)]
     pub trace_limit: u64,
-    /// Say where the time of the computer went: queue, protocol, network, properties, trace
+    /// Profile the simulator: event queue, protocol, network, properties, trace
     #[arg(long, conflicts_with = "json")]
     pub profile: bool,
-    /// Where run folders go
-    #[arg(short, long, value_name = "DIR", default_value = "runs")]
+    /// Directory of the run directories
+    #[arg(long = "runs", value_name = "DIR", default_value = "runs")]
     pub out: PathBuf,
     /// Succeed if there is nothing to run
     #[arg(long)]
     pub allow_empty: bool,
-    /// Other runs follow, so this one will not be `latest`
+    /// Whether other runs follow, so that this one will not be `latest`
     #[arg(skip)]
     pub more_follow: bool,
 }
 
 impl RunArgs {
-    /// Those of a plain run that leaves its folder there.
-    pub fn to(folder: &Path) -> RunArgs {
+    /// Returns the default arguments with this runs directory.
+    pub fn with_runs_dir(dir: &Path) -> RunArgs {
         RunArgs {
             files: Vec::new(),
-            overriding: Overriding::default(),
+            overriding: OverrideArgs::default(),
             seeds: None,
             twice: false,
             strict: false,
             json: false,
             trace_limit: 2 << 30,
             profile: false,
-            out: folder.to_owned(),
+            out: dir.to_owned(),
             allow_empty: false,
             more_follow: false,
         }
@@ -84,11 +84,11 @@ impl RunArgs {
 }
 
 /// Runs scenarios.
-pub fn run(out: Out, registry: &Registry, args: &RunArgs) -> Exit {
-    let files = match bundle::scenarios_of(&args.out, &args.files) {
+pub fn run(out: Console, registry: &Registry, args: &RunArgs) -> Exit {
+    let files = match bundle::unpack_scenarios(&args.out, &args.files) {
         Ok(files) => files,
         Err((error, exit)) => {
-            out.complain(format_args!("error: {error}"));
+            out.eprintln(format_args!("error: {error}"));
             return exit;
         }
     };
@@ -96,154 +96,161 @@ pub fn run(out: Out, registry: &Registry, args: &RunArgs) -> Exit {
         Ok(planned) => planned,
         Err(exit) => return exit,
     };
-    if args.overriding == Overriding::default() {
-        let handed_over = args
+    if args.overriding == OverrideArgs::default() {
+        let bundles = args
             .files
             .iter()
             .zip(&files)
             .filter(|(zip, file)| zip != file);
-        for (zip, file) in handed_over {
+        for (zip, file) in bundles {
             let name = file.display().to_string();
-            for this in planned.iter_mut().filter(|this| this.file == name) {
-                this.again = Some(format!(
+            for planned_run in planned
+                .iter_mut()
+                .filter(|planned_run| planned_run.file == name)
+            {
+                planned_run.reproduce_command = Some(format!(
                     "{} run {}",
                     plan::program(),
                     quoted(&zip.to_string_lossy())
                 ));
-                this.handed_over = file.parent().map(Path::to_owned);
+                planned_run.bundle_dir = file.parent().map(Path::to_owned);
             }
         }
     }
     if planned.is_empty() {
-        let nothing = format!("nothing to run: {}", files::none_in(&args.files));
+        let nothing = format!(
+            "nothing to run: {}",
+            files::no_scenarios_message(&args.files)
+        );
         return if args.allow_empty {
             out.note(format_args!("note: {nothing}"));
-            Exit::Held
+            Exit::Success
         } else {
-            out.complain(format_args!(
-                "error: {nothing} (--allow-empty makes that a success)"
+            out.eprintln(format_args!(
+                "error: {nothing} (use --allow-empty to treat this as success)"
             ));
-            Exit::Nothing
+            Exit::NothingToRun
         };
     }
-    // Later there may be another file in the place of this program's.
-    build(out);
+    // Hash the executable now, because it may be replaced during the runs.
+    build_id(out);
     interrupt::listen(!out.is_terminal());
     if let Some(seeds) = &args.seeds {
-        if planned.iter().any(|this| this.scenario.chaos().is_some()) {
-            out.note("note: only `stormglass check` draws faults for `Chaos`");
+        if planned
+            .iter()
+            .any(|planned_run| planned_run.scenario.chaos().is_some())
+        {
+            out.note("note: only `stormglass check` injects faults for `Chaos`");
         }
         match search(out, registry, &mut sources, &planned, seeds, &options(args)) {
-            Search::Found(failed) => planned = vec![*failed],
-            Search::Over(exit) => return exit,
+            SeedSearchResult::Found(failed) => planned = vec![*failed],
+            SeedSearchResult::Finished(exit) => return exit,
         }
     }
     run_all(out, args, &sources, &planned)
 }
 
-fn options(args: &RunArgs) -> Options {
-    Options {
-        twice: args.twice,
+fn options(args: &RunArgs) -> RunOptions {
+    RunOptions {
+        check_determinism: args.twice,
         strict: args.strict,
-        ..Options::default()
+        ..RunOptions::default()
     }
 }
 
-/// Runs what was planned, with all that is left of it on the screen and on the disk.
-pub fn run_all(out: Out, args: &RunArgs, sources: &Sources, planned: &[Planned]) -> Exit {
-    let mut worst = Exit::Held;
+/// Runs the scenarios, prints their reports and saves their run directories.
+pub fn run_all(out: Console, args: &RunArgs, sources: &Sources, planned: &[PlannedRun]) -> Exit {
+    let mut worst = Exit::Success;
     let mut documents = Vec::new();
-    let mut counts = screen::Counts::default();
+    let mut counts = run_report::VerdictCounts::default();
     let names = planned
         .iter()
         .map(|planned| planned.scenario.name.chars().count());
     let many = names.max().filter(|_| planned.len() > 1);
     let mut progress = Progress::new(planned.len(), args.json || out.is_quiet());
-    for this in planned {
-        let scenario = &this.scenario;
-        progress.now(&scenario.name);
+    for planned_run in planned {
+        let scenario = &planned_run.scenario;
+        progress.set_message(&scenario.name);
         let started = Instant::now();
         let options = options(args);
         let mut trace = Ok(None);
-        let mut once = |options: Options| {
-            // Let go of the file of the last time, before it is begun anew.
+        let mut execute = |options: RunOptions| {
+            // Close the previous file before it is recreated.
             trace = Ok(None);
-            let (run, file) = recorded(scenario, options, args);
+            let (run, file) = run_with_trace(scenario, options, args);
             trace = file;
             run
         };
         let (run, profile) = if args.profile {
-            let (run, profile) = Profile::of(|activity| {
+            let (run, profile) = Profile::measure(|activity| {
                 let activity = Some(activity);
                 let options = options.clone();
-                once(Options {
+                execute(RunOptions {
                     activity,
                     ..options
                 })
             });
             (run, Some(profile))
         } else {
-            (once(options), None)
+            (execute(options), None)
         };
         let wall = match &profile {
             Some(profile) => profile.first,
             None => started.elapsed(),
         };
-        let again = again(this, args);
-        let called = called(scenario, many.is_some() || args.more_follow, args);
+        let again = reproduce_command(planned_run, args);
+        let called = run_name(scenario, many.is_some() || args.more_follow, args);
         let document = json::run(sources, scenario, &run, &again);
-        let mut shown = screen::RunReport {
+        let mut report = run_report::RunReport {
             sources,
             scenario,
             run: &run,
             traced: !matches!(trace, Ok(None)),
-            again: &again,
-            called: &self::called(scenario, false, args),
-            twice: args.twice,
-            wall: None,
-            time: "virtual time",
+            reproduce_command: &again,
+            run_name: &self::run_name(scenario, false, args),
+            ran_twice: args.twice,
+            wall_time: None,
+            time_label: "virtual time",
         };
         let files = Files {
             scenario,
-            id: folder::id(scenario),
+            id: run_directory::id(scenario),
             result: &document,
-            report: &shown.screen(out.plain(), None),
+            report: &report.render(out.plain(), None),
             fingerprint: run.fingerprint,
             metrics: &run.metrics.all(),
             wall_ms: u64::try_from(wall.as_millis()).unwrap_or(u64::MAX),
-            build: build(out),
+            build: build_id(out),
         };
         let recorded = !matches!(trace, Ok(None));
-        let saved = folder::write(&args.out, &files, trace);
-        let whole = |saved: &Saved| recorded && saved.no_trace.is_none();
-        let traced = saved.as_ref().is_ok_and(whole);
+        let saved = run_directory::write(&args.out, &files, trace);
+        let has_trace = |saved: &Saved| recorded && saved.no_trace.is_none();
+        let traced = saved.as_ref().is_ok_and(has_trace);
         worst = worst.worst(run.verdict.into());
-        let line_above = counts.line_above();
+        let line_above = counts.last_was_one_line();
         counts.add(run.verdict);
-        progress.around(|| {
+        progress.suspend(|| {
             if !args.json {
-                shown.traced = traced;
-                shown.called = &called;
-                shown.wall = out.is_terminal().then_some(wall);
+                report.traced = traced;
+                report.run_name = &called;
+                report.wall_time = out.is_terminal().then_some(wall);
                 if line_above && run.verdict != Verdict::Pass {
-                    out.answer("\n");
+                    out.print("\n");
                 }
-                out.answer(shown.screen(out, many));
+                out.print(report.render(out, many));
             }
             match &saved {
                 Ok(Saved { path, .. }) if !args.json && many.is_none() => {
-                    out.answer(format_args!("saved  {}\n", path.display()));
                     if traced {
-                        // There `-o` is for the page.
-                        let runs = called.flag.replacen(" -o ", " --runs ", 1);
-                        let (program, name) = (plan::program(), &called.name);
-                        out.answer(format_args!("look   {program} view {name}{runs}\n"));
+                        let (program, name, flag) = (plan::program(), &called.name, &called.runs_flag);
+                        out.print(format_args!("view       {program} view {name}{flag}\n"));
                     }
+                    out.print(format_args!("saved      {}\n", path.display()));
                 }
                 Ok(_) => (),
                 Err(error) => {
-                    out.complain(format_args!(
-                        "error: the run folder could not be written: {error}"
+                    out.eprintln(format_args!(
+                        "error: the run directory could not be written: {error}"
                     ));
                     worst = worst.worst(Exit::Io);
                 }
@@ -253,7 +260,7 @@ pub fn run_all(out: Out, args: &RunArgs, sources: &Sources, planned: &[Planned])
                 ..
             }) = &saved
             {
-                out.complain(format_args!(
+                out.eprintln(format_args!(
                     "error: the trace could not be written: {error}"
                 ));
                 worst = worst.worst(Exit::Io);
@@ -263,8 +270,8 @@ pub fn run_all(out: Out, args: &RunArgs, sources: &Sources, planned: &[Planned])
                 ..
             }) = &saved
             {
-                out.complain(format_args!(
-                    "warning: the trace ends at event {event}, by its limit of {} (`--trace-limit {}` raises it)",
+                out.eprintln(format_args!(
+                    "warning: the trace ends at event {event} because it reached its limit of {} (`--trace-limit {}` raises it)",
                     bytes_text(args.trace_limit),
                     bytes_text(args.trace_limit.saturating_mul(8))
                 ));
@@ -281,43 +288,44 @@ pub fn run_all(out: Out, args: &RunArgs, sources: &Sources, planned: &[Planned])
                     run.metrics.events
                 ));
             }
-            if let Some(folder) = &this.handed_over {
-                bundle::tell(out, folder, Some(&fingerprint_text(run.fingerprint)));
+            if let Some(dir) = &planned_run.bundle_dir {
+                bundle::report_fingerprint_match(out, dir, Some(&format_fingerprint(run.fingerprint)));
             }
             if let Some(profile) = &profile {
-                out.answer(format_args!("\n{profile}"));
+                out.print(format_args!("\n{profile}"));
             }
             for fault in run.faults.iter().filter(|fault| fault.is_vacuous()) {
-                let told = format!(
-                    "{}: {} never fired ({}): the run shows nothing about it",
-                    scenario.name, fault.id, fault.what
+                let message = format!(
+                    "{}: {} never fired ({}), so the run does not test it",
+                    scenario.name, fault.id, fault.description
                 );
                 if args.strict {
-                    out.complain(format_args!("error: {told}"));
+                    out.eprintln(format_args!("error: {message}"));
                 } else {
-                    out.note(format_args!("warning: {told}"));
+                    out.note(format_args!("warning: {message}"));
                 }
             }
-            if let Some(TooManyFaulty { faulty, bears }) = run.too_many_faulty {
+            if let Some(TooManyFaulty { faulty, tolerance }) = run.too_many_faulty {
                 let (nodes, protocol) = (scenario.nodes, &scenario.protocol_brief);
                 out.note(format_args!(
-                    "warning: {}: {faulty} of {nodes} nodes are faulty, {protocol} bears {} ({}): it need not keep its promises here",
-                    scenario.name, bears.faulty, bears.rule
+                    "warning: {}: {faulty} of {nodes} nodes are faulty, but {protocol} tolerates {} ({}), so its \
+                        guarantees do not apply",
+                    scenario.name, tolerance.max_faulty, tolerance.rule
                 ));
             }
         });
         if args.json {
             documents.push(document);
         }
-        progress.done();
+        progress.increment();
         if run.verdict == Verdict::Nondeterministic {
             break;
         }
-        // A run that was the last has left nothing undone.
-        if interrupt::asked() && counts.all() < planned.len() {
-            out.complain(format_args!(
+        // An interrupt during the last run skips nothing.
+        if interrupt::is_requested() && counts.total() < planned.len() {
+            out.eprintln(format_args!(
                 "interrupted: {} of {} runs were done",
-                counts.all(),
+                counts.total(),
                 planned.len()
             ));
             worst = Exit::Interrupted;
@@ -327,28 +335,28 @@ pub fn run_all(out: Out, args: &RunArgs, sources: &Sources, planned: &[Planned])
     progress.finish();
     if args.json {
         let text = serde_json::to_string_pretty(&json::document(documents)).unwrap_or_default();
-        out.answer(format_args!("{text}\n"));
+        out.print(format_args!("{text}\n"));
     } else if planned.len() > 1 {
-        out.answer(counts.line(out));
+        out.print(counts.summary_line(out));
     }
     worst
 }
 
-/// Runs a scenario. Its trace goes to a file while the run goes on; only if runs are compared it is kept in memory, to say
-/// where they part. A file that cannot be made is told behind the run, which is the same without it.
-fn recorded(
+/// Runs a scenario and streams its trace to a file. With `--twice` the trace stays in memory for comparison. An I/O
+/// error is reported after the run and does not affect it.
+fn run_with_trace(
     scenario: &Scenario,
-    options: Options,
+    options: RunOptions,
     args: &RunArgs,
 ) -> (Run, io::Result<Option<TraceFile>>) {
     if matches!(scenario.trace, Level::Off | Level::Summary) {
         return (scenarios::run::run(scenario, options), Ok(None));
     }
-    let header = Header::of(scenario, screen::params(scenario));
-    match TraceFile::create(&args.out, &folder::id(scenario), &header) {
+    let header = TraceHeader::of(scenario, run_report::params(scenario));
+    match TraceFile::create(&args.out, &run_directory::id(scenario), &header) {
         Ok(mut file) => {
             file.limit(args.trace_limit);
-            let run = if options.twice {
+            let run = if options.check_determinism {
                 let run = scenarios::run::run(scenario, options);
                 run.trace.iter().for_each(|trace| file.keep(trace));
                 run
@@ -361,31 +369,34 @@ fn recorded(
     }
 }
 
-/// What a run is called in the commands that its screen suggests.
-fn called(scenario: &Scenario, many: bool, args: &RunArgs) -> RunName {
+/// Returns the name of a run in suggested commands.
+fn run_name(scenario: &Scenario, many: bool, args: &RunArgs) -> RunName {
     if many {
-        // `latest` will be another one.
-        let name = quoted(&args.out.join(folder::id(scenario)).to_string_lossy());
+        // A later run will become `latest`.
+        let name = quoted(&args.out.join(run_directory::id(scenario)).to_string_lossy());
         let flag = String::new();
-        return RunName { name, flag };
+        return RunName {
+            name,
+            runs_flag: flag,
+        };
     }
-    let flag = screen::folder_flag(&args.out);
+    let flag = run_report::runs_flag(&args.out);
     RunName {
         name: "latest".to_owned(),
-        flag,
+        runs_flag: flag,
     }
 }
 
-/// The command that runs this run again.
-fn again(planned: &Planned, args: &RunArgs) -> String {
-    if let Some(again) = &planned.again {
+/// Returns the command that reproduces this run.
+fn reproduce_command(planned: &PlannedRun, args: &RunArgs) -> String {
+    if let Some(again) = &planned.reproduce_command {
         return again.clone();
     }
     if planned.file == "-" {
-        // Standard input is gone; what was made of it is in the run folder.
+        // Standard input cannot be read again, so use the resolved scenario.
         let resolved = args
             .out
-            .join(folder::id(&planned.scenario))
+            .join(run_directory::id(&planned.scenario))
             .join("scenario.resolved.ron");
         return format!(
             "{} run {}",
@@ -393,6 +404,6 @@ fn again(planned: &Planned, args: &RunArgs) -> String {
             quoted(&resolved.to_string_lossy())
         );
     }
-    let words = plan::words(planned, &args.overriding);
-    format!("{} run {}", plan::program(), plan::command(&words))
+    let words = plan::arguments(planned, &args.overriding);
+    format!("{} run {}", plan::program(), plan::shell_join(&words))
 }

@@ -1,17 +1,17 @@
-//! `stormglass run --seeds`: one seed after the other, until one of them breaks a promise.
+//! `stormglass run --seeds`: tries seeds in order until one fails.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::str::FromStr;
 
-use scenarios::format::{Sources, Trace, human, range};
+use scenarios::format::{Sources, TraceLevel, human, range};
 use scenarios::registry::Registry;
-use scenarios::run::{Options, Run, Verdict, run};
+use scenarios::run::{Run, RunOptions, Verdict, run};
 
+use crate::console::{Console, Style};
 use crate::exit::Exit;
 use crate::interrupt;
-use crate::out::{Out, Style};
-use crate::plan::{Planned, look_of};
+use crate::plan::{PlannedRun, diagnostic_style};
 use crate::progress::Progress;
 
 /// Seeds in the order in which they are tried.
@@ -30,7 +30,7 @@ impl Seeds {
     }
 }
 
-/// `1..100`, `1..=100` and `1-100` are the same, both ends among them; so is `100` by itself. `1,5,9` are three. Brackets are fine.
+/// Parses an inclusive range (`1..100`, `1..=100`, `1-100`, or `100`) or a list (`1,5,9`), optionally in brackets.
 impl FromStr for Seeds {
     type Err = String;
 
@@ -41,10 +41,10 @@ impl FromStr for Seeds {
             .and_then(|it| it.strip_suffix(']'));
         let text = inner.unwrap_or(text);
         let number = |text: &str| text.trim().replace('_', "").parse::<u64>().ok();
-        let malformed = || "seeds are 1..100, or 1,5,9, or 100 for 1 to 100".to_owned();
+        let malformed = || "expected seeds such as 1..100, 1,5,9, or 100 for 1 to 100".to_owned();
         if let Some(last) = number(text) {
             return match last {
-                0 => Err("no seeds: 100 means 1 to 100".to_owned()),
+                0 => Err("the number of seeds must be at least 1".to_owned()),
                 last => Ok(Seeds(vec![1..=last])),
             };
         }
@@ -57,7 +57,7 @@ impl FromStr for Seeds {
             };
             match first <= last {
                 true => Ok(first..=last),
-                false => Err(format!("{first} is after {last}")),
+                false => Err(format!("{first} is greater than {last}")),
             }
         };
         let parts: Result<Vec<_>, String> = text.split(',').map(part).collect();
@@ -65,111 +65,121 @@ impl FromStr for Seeds {
     }
 }
 
-/// What came of a search.
-pub enum Search {
-    /// This run broke a promise.
-    Found(Box<Planned>),
-    /// None did, or there was an end before.
-    Over(Exit),
+/// The result of trying the seeds.
+pub enum SeedSearchResult {
+    /// This run failed.
+    Found(Box<PlannedRun>),
+    /// No run failed, or the search stopped early.
+    Finished(Exit),
 }
 
-/// Runs every scenario with every seed, without a trace or a folder, and stops at the first that fails.
+/// Runs every scenario with every seed, without saving anything, and stops at the first failure.
 pub fn search(
-    out: Out,
+    out: Console,
     registry: &Registry,
     sources: &mut Sources,
-    planned: &[Planned],
+    planned: &[PlannedRun],
     seeds: &Seeds,
-    options: &Options,
-) -> Search {
+    options: &RunOptions,
+) -> SeedSearchResult {
     let all = seeds.count().saturating_mul(planned.len());
     let mut progress = Progress::new(all, out.is_quiet());
     let mut done = 0_usize;
-    let mut exit = Exit::Held;
-    for one in planned {
-        let name = &one.scenario.name;
-        let (mut passed, mut unsure) = (0_usize, Vec::new());
-        let (mut different, mut last) = (BTreeSet::new(), None);
+    let mut exit = Exit::Success;
+    for base in planned {
+        let name = &base.scenario.name;
+        let (mut passed, mut inconclusive) = (0_usize, Vec::new());
+        let (mut fingerprints, mut last) = (BTreeSet::new(), None);
         for seed in seeds.iter() {
-            progress.now(&format!("{name}   seed {seed}"));
-            let mut this = match one.with_seed(sources, registry, seed, last.take()) {
-                Ok(this) => this,
-                Err(problems) => {
+            progress.set_message(&format!("{name}   seed {seed}"));
+            let mut seeded = match base.with_seed(sources, registry, seed, last.take()) {
+                Ok(seeded) => seeded,
+                Err(diagnostics) => {
                     progress.finish();
-                    for problem in problems {
-                        out.complain(format_args!("{}\n", human(sources, &problem, look_of(out))));
+                    for diagnostic in diagnostics {
+                        out.eprintln(format_args!(
+                            "{}\n",
+                            human(sources, &diagnostic, diagnostic_style(out))
+                        ));
                     }
-                    out.complain(format_args!("error: {name} cannot be run with seed {seed}"));
-                    return Search::Over(Exit::Usage);
+                    out.eprintln(format_args!("error: {name} cannot be run with seed {seed}"));
+                    return SeedSearchResult::Finished(Exit::Usage);
                 }
             };
-            // Nobody reads the trace of a run that passes.
-            let level = std::mem::replace(&mut this.scenario.trace, Trace::Off);
+            // Passing runs need no trace.
+            let level = std::mem::replace(&mut seeded.scenario.trace, TraceLevel::Off);
             let Run {
                 verdict,
                 fingerprint,
                 ..
-            } = run(&this.scenario, options.clone());
-            if different.len() < 2 {
-                different.insert(fingerprint);
+            } = run(&seeded.scenario, options.clone());
+            if fingerprints.len() < 2 {
+                fingerprints.insert(fingerprint);
             }
-            this.scenario.trace = level;
+            seeded.scenario.trace = level;
             match verdict {
                 Verdict::Pass => passed += 1,
-                Verdict::Inconclusive => unsure.push(seed),
+                Verdict::Inconclusive => inconclusive.push(seed),
                 Verdict::Fail | Verdict::Nondeterministic | Verdict::Panicked => {
                     progress.finish();
-                    let found = match passed + unsure.len() {
+                    let found = match passed + inconclusive.len() {
                         0 => format!("the first seed, {seed}, failed"),
-                        _ => format!("{} before seed {seed} failed", told(passed, &unsure)),
+                        _ => format!(
+                            "{} before seed {seed} failed",
+                            summary(passed, &inconclusive)
+                        ),
                     };
-                    out.answer(format_args!("{name}: {found}\n\n"));
-                    return Search::Found(Box::new(this));
+                    out.print(format_args!("{name}: {found}\n\n"));
+                    return SeedSearchResult::Found(Box::new(seeded));
                 }
             }
-            last = Some(this.scenario);
+            last = Some(seeded.scenario);
             done += 1;
-            progress.done();
-            if interrupt::asked() && done < all {
+            progress.increment();
+            if interrupt::is_requested() && done < all {
                 progress.finish();
-                out.complain(format_args!("interrupted: {done} of {all} runs were done"));
-                return Search::Over(Exit::Interrupted);
+                out.eprintln(format_args!("interrupted: {done} of {all} runs were done"));
+                return SeedSearchResult::Finished(Exit::Interrupted);
             }
         }
-        let (word, style) = match unsure.is_empty() {
-            true => ("PASS", Style::Good),
-            false => ("INCONCLUSIVE", Style::Unsure),
+        let (word, style) = match inconclusive.is_empty() {
+            true => ("PASS", Style::Success),
+            false => ("INCONCLUSIVE", Style::Warning),
         };
-        if !unsure.is_empty() {
+        if !inconclusive.is_empty() {
             exit = Exit::Inconclusive;
         }
-        let (word, told) = (out.style(style, word), told(passed, &unsure));
-        let alike = match different.len() == 1 && seeds.count() > 1 {
-            true => ", but these runs are all the same: nothing in them depends on the seed",
+        let (word, told) = (out.style(style, word), summary(passed, &inconclusive));
+        let identical_note = match fingerprints.len() == 1 && seeds.count() > 1 {
+            true => ", but the runs are identical because nothing in them depends on the seed",
             false => "",
         };
-        progress.around(|| out.answer(format_args!("{word}   {name}   {told}{alike}\n")));
+        progress.suspend(|| out.print(format_args!("{word}   {name}   {told}{identical_note}\n")));
     }
     progress.finish();
-    Search::Over(exit)
+    SeedSearchResult::Finished(exit)
 }
 
-/// `99 seeds passed, 1 was inconclusive (7)`
-fn told(passed: usize, unsure: &[u64]) -> String {
-    const NAMED: usize = 3;
+/// Returns a text such as `99 seeds passed, 1 was inconclusive (7)`.
+fn summary(passed: usize, inconclusive: &[u64]) -> String {
+    const MAX_LISTED: usize = 3;
     let seeds = if passed == 1 { "seed" } else { "seeds" };
     let told = format!("{passed} {seeds} passed");
-    if unsure.is_empty() {
+    if inconclusive.is_empty() {
         return told;
     }
-    let were = if unsure.len() == 1 { "was" } else { "were" };
-    let named = unsure.iter().take(NAMED).map(u64::to_string);
-    let more = (unsure.len() > NAMED).then(|| "..".to_owned());
-    let named: Vec<String> = named.chain(more).collect();
+    let were = if inconclusive.len() == 1 {
+        "was"
+    } else {
+        "were"
+    };
+    let listed = inconclusive.iter().take(MAX_LISTED).map(u64::to_string);
+    let more = (inconclusive.len() > MAX_LISTED).then(|| "..".to_owned());
+    let listed: Vec<String> = listed.chain(more).collect();
     format!(
         "{told}, {} {were} inconclusive ({})",
-        unsure.len(),
-        named.join(", ")
+        inconclusive.len(),
+        listed.join(", ")
     )
 }
 
@@ -178,7 +188,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn seeds_are_written_in_every_usual_form() {
+    fn parses_ranges_lists_and_counts() {
         for text in [
             "1..100",
             "1..=100",
@@ -193,20 +203,22 @@ mod tests {
             assert_eq!(seeds.iter().sum::<u64>(), 5050, "{text}");
             assert_eq!(seeds.count(), 100);
         }
-        let seeds: Seeds = "9,1,5-6".parse().expect("a list");
+        let seeds: Seeds = "9,1,5-6".parse().expect("the list is valid");
         assert_eq!(seeds.iter().collect::<Vec<_>>(), [9, 1, 5, 6]);
         for text in ["", "0", "1..", "..9", "9..1", "1,,2", "a", "-3"] {
             assert!(text.parse::<Seeds>().is_err(), "{text}");
         }
-        let all: Seeds = format!("0..{}", u64::MAX).parse().expect("all there are");
+        let all: Seeds = format!("0..{}", u64::MAX)
+            .parse()
+            .expect("the range is valid");
         assert_eq!(all.count(), usize::MAX);
     }
 
     #[test]
-    fn seeds_that_show_nothing_are_named() {
-        assert_eq!(told(1, &[]), "1 seed passed");
+    fn summary_lists_inconclusive_seeds() {
+        assert_eq!(summary(1, &[]), "1 seed passed");
         assert_eq!(
-            told(96, &[3, 5, 7, 9]),
+            summary(96, &[3, 5, 7, 9]),
             "96 seeds passed, 4 were inconclusive (3, 5, 7, ..)"
         );
     }

@@ -1,4 +1,4 @@
-//! `stormglass shrink`: what is left of a failure that is made small.
+//! `stormglass shrink`: minimizes a failing run.
 
 use std::fs;
 use std::io;
@@ -6,56 +6,58 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use clap::Args;
-use scenarios::folder;
 use scenarios::format::{Overrides, Scenario, read};
 use scenarios::registry::Registry;
-use scenarios::run::{Options, Verdict, run};
-use scenarios::search::{Failure, Shrunk, Surroundings, smallest};
+use scenarios::run::{RunOptions, Verdict, run};
+use scenarios::run_directory;
+use scenarios::search::{Failure, MinimizedScenario, ScenarioLoader, shrink_to_smallest};
 
+use crate::console::Console;
 use crate::exit::Exit;
 use crate::files;
 use crate::interrupt;
-use crate::out::Out;
-use crate::plan::{self, Planned, quoted};
+use crate::plan::{self, PlannedRun, quoted};
 use crate::progress::Progress;
 use crate::run::{RunArgs, run_all};
-use crate::screen::NONDETERMINISM_CAUSES;
-use crate::trace::refused;
+use crate::run_report::NONDETERMINISM_CAUSES;
+use crate::trace::classify_io_error;
 
-/// Where run folders go if nothing is said.
-pub const RUNS: &str = "runs";
+/// Maximum number of runs per minimization.
+const MAX_SHRINK_RUNS: u64 = 10_000;
 
-/// So many runs at most it takes to make a failure small.
-const SHRINK_RUNS: u64 = 10_000;
-
-/// `stormglass shrink`
+/// Arguments of `stormglass shrink`.
 #[derive(Clone, Debug, Args)]
 pub struct ShrinkArgs {
-    /// A run folder, or `latest`
+    /// A run directory, or `latest`
     #[arg(default_value = "latest")]
     pub run: String,
-    /// Where run folders are, and where what is left of the run goes; if nothing is said, `runs`, and here
-    #[arg(short, long, value_name = "DIR")]
+    /// Directory for the minimized scenario [default: the current directory]
+    #[arg(short = 'o', long = "output", value_name = "DIR")]
     pub out: Option<PathBuf>,
+    /// Directory of the run directories
+    #[arg(long, value_name = "DIR", default_value = "runs")]
+    pub runs: PathBuf,
 }
 
-/// Makes a run small that failed, whether it was meant to or not.
-pub fn shrink(out: Out, registry: &Registry, args: &ShrinkArgs) -> Exit {
+/// Minimizes a run with a violation, even an expected one.
+pub fn shrink(out: Console, registry: &Registry, args: &ShrinkArgs) -> Exit {
     if args.run.ends_with(".ron") {
         let (program, file) = (plan::program(), quoted(&args.run));
-        out.complain(format_args!("error: {file} is a scenario, not a run: first `{program} run {file}`, then `{program} shrink`"));
+        out.eprintln(format_args!("error: {file} is a scenario, not a run; use `{program} run {file}` and then `{program} shrink`"));
         return Exit::Usage;
     }
     interrupt::listen(false);
-    let runs = args.out.as_deref().unwrap_or(Path::new(RUNS));
-    let (text, path) = match folder::read(runs, &args.run, folder::RESOLVED).map_err(refused) {
+    let runs = args.runs.as_path();
+    let (text, path) = match run_directory::read(runs, &args.run, run_directory::RESOLVED)
+        .map_err(classify_io_error)
+    {
         Ok(found) => found,
         Err((error, exit)) => {
-            out.complain(format_args!("error: {error}"));
+            out.eprintln(format_args!("error: {error}"));
             return exit;
         }
     };
-    let mut sources = files::graphs(registry);
+    let mut sources = files::library_sources(registry);
     let path = path.display().to_string();
     let file = sources.add(path.as_str(), text);
     let overrides = Overrides {
@@ -63,147 +65,147 @@ pub fn shrink(out: Out, registry: &Registry, args: &ShrinkArgs) -> Exit {
         ..Overrides::default()
     };
     let Some(scenario) = read(&sources, file, &overrides, registry.entries()).scenario else {
-        out.complain(format_args!(
-            "error: {path}: this scenario cannot be read here (was it run by another program?)"
+        out.eprintln(format_args!(
+            "error: {path}: cannot read this scenario (was it run by a program with other protocols?)"
         ));
         return Exit::Usage;
     };
-    let options = Options {
-        twice: true,
-        without_reasons: true,
-        ..Options::default()
+    let options = RunOptions {
+        check_determinism: true,
+        skip_explanations: true,
+        ..RunOptions::default()
     };
-    let done = run(&scenario, options);
-    if done.verdict == Verdict::Nondeterministic {
-        out.complain(format_args!(
+    let outcome = run(&scenario, options);
+    if outcome.verdict == Verdict::Nondeterministic {
+        out.eprintln(format_args!(
             "error: {path}: two runs with the same seed differ, so the failure cannot be minimized\n{NONDETERMINISM_CAUSES}"
         ));
         return Exit::Nondeterminism;
     }
-    let failures = Failure::all(&done);
+    let failures = Failure::all(&outcome);
     let Some(failure) = failures.first() else {
-        let verdict = match done.verdict {
-            Verdict::Pass => "every expectation held",
-            _ => "nothing was broken, only left undecided",
+        let verdict = match outcome.verdict {
+            Verdict::Pass => "all assertions held",
+            _ => "the run was inconclusive",
         };
-        out.complain(format_args!(
-            "error: {path}: {verdict}: there is nothing to make small"
+        out.eprintln(format_args!(
+            "error: {path}: {verdict}, so there is nothing to shrink"
         ));
-        return Exit::Nothing;
+        return Exit::NothingToRun;
     };
-    let surroundings = Surroundings {
+    let loader = ScenarioLoader {
         sources: &sources,
         path: &path,
         registry: registry.entries(),
     };
-    let mut folder = beside("", &scenario.name);
+    let mut dir = failures_dir("", &scenario.name);
     if let Some(out) = &args.out {
-        folder = out.join(folder);
+        dir = out.join(dir);
     }
-    let what = format!("making {} small", failure.promise);
-    let shrunk = smaller(surroundings, &[(scenario, failure)], 1, out, &what);
+    let message = format!("shrinking {}", failure.property);
+    let shrunk = minimize(loader, &[(scenario, failure)], 1, out, &message);
     let Some(shrunk) = shrunk else {
         return Exit::Internal;
     };
     out.note(format_args!("{} runs", shrunk.runs));
-    let exit = keep(out, surroundings, &folder, &shrunk, &RunArgs::to(runs));
-    match interrupt::asked() {
+    let exit = save_and_run(out, loader, &dir, &shrunk, &RunArgs::with_runs_dir(runs));
+    match interrupt::is_requested() {
         true => Exit::Interrupted,
         false => exit,
     }
 }
 
-/// Makes the smallest of these scenarios, each with how it fails, with progress; Ctrl-C ends that with what has gone until then.
-pub fn smaller(
-    surroundings: Surroundings<'_>,
+/// Shrinks each scenario and returns the smallest result. After Ctrl-C it returns the best result so far.
+pub fn minimize(
+    loader: ScenarioLoader<'_>,
     scenarios: &[(Scenario, &Failure)],
     jobs: usize,
-    out: Out,
-    what: &str,
-) -> Option<Shrunk> {
-    let progress = Mutex::new(Progress::endless(out.is_quiet()));
-    let each = |what: &dyn Fn(&mut Progress)| {
+    out: Console,
+    message: &str,
+) -> Option<MinimizedScenario> {
+    let progress = Mutex::new(Progress::unbounded(out.is_quiet()));
+    let with_progress = |message: &dyn Fn(&mut Progress)| {
         if let Ok(mut progress) = progress.lock() {
-            what(&mut progress);
+            message(&mut progress);
         }
     };
-    each(&|progress| progress.now(what));
-    let shrunk = smallest(surroundings, scenarios, SHRINK_RUNS, jobs, &|| {
-        each(&Progress::done);
-        interrupt::progress()
+    with_progress(&|progress| progress.set_message(message));
+    let shrunk = shrink_to_smallest(loader, scenarios, MAX_SHRINK_RUNS, jobs, &|| {
+        with_progress(&Progress::increment);
+        interrupt::poll()
     });
-    each(&|progress| progress.finish());
+    with_progress(&|progress| progress.finish());
     shrunk
 }
 
-/// The folder for the failures of a scenario: beside its file, or here if it has none.
-pub fn beside(file: &str, name: &str) -> PathBuf {
+/// Returns the directory for a scenario's failures: next to its file, or in the current directory.
+pub fn failures_dir(file: &str, name: &str) -> PathBuf {
     let path = Path::new(file);
     let name = name.replace('/', "-");
-    let folder = PathBuf::from(format!("{name}.{}", files::FAILURES));
+    let dir = PathBuf::from(format!("{name}.{}", files::FAILURES_EXTENSION));
     match path.parent() {
-        Some(parent) if path.exists() => parent.join(folder),
-        _ => folder,
+        Some(parent) if path.exists() => parent.join(dir),
+        _ => dir,
     }
 }
 
-/// Leaves a small failure as a file, runs it, and prints its report: it is the latest run then.
-pub fn keep(
-    out: Out,
-    surroundings: Surroundings<'_>,
-    folder: &Path,
-    shrunk: &Shrunk,
+/// Saves a minimized scenario, runs it and prints its report. It becomes the latest run.
+pub fn save_and_run(
+    out: Console,
+    loader: ScenarioLoader<'_>,
+    dir: &Path,
+    shrunk: &MinimizedScenario,
     args: &RunArgs,
 ) -> Exit {
-    let words = file_name(&shrunk.failure.promise);
-    // What another search has left there stays.
+    let words = file_name(&shrunk.failure.property);
+    // Keep the files of earlier searches.
     let names = (1..).map(|number| match number {
         1 => format!("{words}.ron"),
         _ => format!("{words}-{number}.ron"),
     });
-    let made = fs::create_dir_all(folder).map_err(|error| folder::at(folder, &error));
-    let text = shrunk.text_in(folder);
+    let created = fs::create_dir_all(dir).map_err(|error| run_directory::at(dir, &error));
+    let text = shrunk.text_in(dir);
     let is_free = |path: &PathBuf| {
         !path.exists() || fs::read_to_string(path).is_ok_and(|other| other.lines().eq(text.lines()))
     };
-    let mut paths = names.map(|name| folder.join(name));
-    let path = paths.find(is_free).unwrap_or_else(|| folder.to_owned());
+    let mut paths = names.map(|name| dir.join(name));
+    let path = paths.find(is_free).unwrap_or_else(|| dir.to_owned());
     let shown = path.display().to_string();
-    out.answer(format_args!("{text}\n"));
-    let written = made.and_then(|()| folder::put(&path, text.as_bytes()));
-    let mut sources = surroundings.sources.clone();
-    let registry = surroundings.registry;
-    let mut exit = Exit::Held;
-    if let Some(mut planned) = Planned::of_text(&mut sources, &shown, text, registry) {
-        planned.again = Some(format!("{} run {}", plan::program(), quoted(&shown)));
+    out.print(format_args!("{text}\n"));
+    let written = created.and_then(|()| run_directory::put(&path, text.as_bytes()));
+    let mut sources = loader.sources.clone();
+    let registry = loader.registry;
+    let mut exit = Exit::Success;
+    if let Some(mut planned) = PlannedRun::from_text(&mut sources, &shown, text, registry) {
+        planned.reproduce_command = Some(format!("{} run {}", plan::program(), quoted(&shown)));
         let ran = run_all(out, args, &sources, &[planned]);
-        // That it fails is as it should be.
+        // The run is expected to fail.
         if matches!(ran, Exit::Io | Exit::Nondeterminism) {
             exit = ran;
         }
     }
     match written {
         Ok(()) => {
-            out.answer(format_args!("small  {shown}\n"));
+            out.print(format_args!("minimized  {shown}\n"));
             exit
         }
         Err(error) => {
-            out.complain(format_args!("error: {error}"));
+            out.eprintln(format_args!("error: {error}"));
             Exit::Io
         }
     }
 }
 
-/// `p99(commit_latency) <= 200ms` as the name of a file: `p99-commit-latency-200ms`.
-fn file_name(promise: &str) -> String {
-    let words = promise.split(|c: char| !c.is_ascii_alphanumeric());
+/// Converts an assertion to a file name, such as `p99-commit-latency-200ms`.
+fn file_name(assertion: &str) -> String {
+    let words = assertion.split(|c: char| !c.is_ascii_alphanumeric());
     let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
     words.join("-")
 }
 
-/// An error about a file.
-pub fn complain(out: Out, path: &Path, error: &io::Error) -> Exit {
-    out.complain(format_args!("error: {}: {error}", path.display()));
+/// Reports an I/O error.
+pub fn report_io_error(out: Console, path: &Path, error: &io::Error) -> Exit {
+    out.eprintln(format_args!("error: {}: {error}", path.display()));
     Exit::Io
 }
 
@@ -212,7 +214,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn promises_make_short_names_of_files() {
+    fn file_name_is_derived_from_assertion() {
         assert_eq!(
             file_name("p99(commit_latency) <= 200ms"),
             "p99-commit-latency-200ms"

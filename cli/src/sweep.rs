@@ -1,4 +1,4 @@
-//! `stormglass sweep`: every point of a grid of parameters, and what became of all runs together.
+//! `stormglass sweep`: runs a scenario over a parameter grid and aggregates the results.
 
 mod report;
 
@@ -7,31 +7,32 @@ use std::ops::ControlFlow;
 use std::path::PathBuf;
 
 use clap::Args;
-use scenarios::folder;
-use scenarios::format::{Overrides, Problem, Severity, Sources, human, read};
+use scenarios::format::{Diagnostic, Overrides, Severity, Sources, human, read};
 use scenarios::registry::Registry;
-use scenarios::sweep::{self, Builds, Done, Judged, Merged, Plan, Row, Shard, ShardFile};
+use scenarios::run_directory;
+use scenarios::sweep::{
+    self, Builds, CompletedRuns, MergedSweep, Plan, RunRow, Shard, ShardFile, SweepAssertionResult,
+};
 
-use crate::args::{Overriding, above_zero, whole_number};
-use crate::build::build;
+use crate::args::{OverrideArgs, parse_integer, parse_positive};
+use crate::build_id::build_id;
+use crate::console::Console;
 use crate::exit::Exit;
 use crate::files::{self, ReadError};
 use crate::interrupt;
-use crate::merge::{conflicting, parts};
-use crate::out::Out;
-use crate::plan::{self, look_of};
+use crate::merge::{read_shard_files, report_conflict};
+use crate::plan::{self, diagnostic_style};
 use crate::progress::Progress;
-use crate::table;
+use crate::sweep_table;
 
-/// `stormglass sweep`
+/// Arguments of `stormglass sweep`.
 #[derive(Clone, Debug, Default, Args)]
 #[command(after_help = "\
-An axis is a list, `-s n=4,8,16`, in which a range goes on with a pattern, `-s n=4,8,16..=1024`, or a range
-by itself, `-s k=0..=7`, or `-s 'loss=Lin(0.0, 0.2, 5)'`, `-s 'n=Log(1, 1000, 7)'`, or names, `-s mode=ring,star`.
-It takes the place of the scenario's own axis of that name, or is added. A parameter set by -p is not varied.
+An axis is a list (`-s n=4,8,16`), a list that a range continues (`-s n=4,8,16..=1024`), a range
+(`-s k=0..=7`), a generator (`-s 'loss=Lin(0.0, 0.2, 5)'`, `-s 'n=Log(1, 1000, 7)'`), or names (`-s mode=ring,star`).
+It replaces the scenario's axis of the same name. A parameter that -p sets is not varied.
 
-Runs that were done before are not done again: whatever ended a sweep, the same command goes on with it. Only those that
-another build of the program has done are.")]
+Sweeps are resumable: repeating the command reuses the completed runs, unless they came from another build.")]
 pub struct SweepArgs {
     /// A scenario file, or `-` for standard input
     #[arg(value_name = "FILE")]
@@ -39,109 +40,109 @@ pub struct SweepArgs {
     /// Vary a parameter: `-s n=4,8,16..=64`
     #[arg(short, long = "vary", value_name = "NAME=AXIS")]
     pub sweep: Vec<String>,
-    /// Runs of each point: so many, or these seeds, `100..=119`
+    /// Number of runs per point, or a range of seeds such as `100..=119`
     #[arg(long, value_name = "K")]
     pub seeds: Option<String>,
-    /// Draw the messages against the first axis, with theory and a fit: a file `.svg` or `.png`
+    /// Plot messages against the first axis, with the theoretical curve and a fit, to a `.svg` or `.png` file
     #[arg(long, value_name = "FILE", conflicts_with_all = ["list", "run", "only", "shard", "json"])]
     pub plot: Option<PathBuf>,
-    /// Let the picture replace a file that is not from Stormglass
+    /// Overwrite a file that Stormglass did not create
     #[arg(long, requires = "plot")]
     pub force: bool,
-    /// Measure this in every run, too: `--measure rounds`
+    /// Also measure this metric: `--measure rounds`
     #[arg(long, value_name = "METRIC")]
     pub measure: Vec<String>,
     /// Overrides
     #[command(flatten)]
-    pub overriding: Overriding,
-    /// How many runs at a time; as many as there are cores, if this is not given
-    #[arg(short, long, value_name = "N", value_parser = above_zero)]
+    pub overriding: OverrideArgs,
+    /// Number of parallel jobs [default: number of CPUs]
+    #[arg(short, long, value_name = "N", value_parser = parse_positive)]
     pub jobs: Option<usize>,
-    /// Print the ids of all runs with their parameters, in order, and run nothing
+    /// List the ids and parameters of all runs without running them
     #[arg(long, conflicts_with_all = ["run", "json"])]
     pub list: bool,
-    /// Run this one only
+    /// Run only the run with this id
     #[arg(long, value_name = "ID", conflicts_with = "only")]
     pub run: Option<String>,
-    /// Run only those whose ids begin the lines of this file (`-`: standard input)
+    /// Run only the ids at the start of each line of this file (`-` for standard input)
     #[arg(long, value_name = "FILE")]
     pub only: Option<PathBuf>,
-    /// Run one part of all: `3/8`, or `auto` to hear it from Slurm, HyperQueue, Kubernetes, PBS, Grid Engine or MPI
+    /// Run one shard: `3/8`, or `auto` to detect it from Slurm, HyperQueue, Kubernetes, PBS, Grid Engine or MPI
     #[arg(long, value_name = "I/N|auto")]
     pub shard: Option<String>,
-    /// How many shards there are, where the engine does not tell
-    #[arg(long, value_name = "N", requires = "shard", value_parser = whole_number::<u32>)]
+    /// Total number of shards, if the scheduler does not provide it
+    #[arg(long, value_name = "N", requires = "shard", value_parser = parse_integer::<u32>)]
     pub shards: Option<u32>,
     /// Print one JSON document
     #[arg(long)]
     pub json: bool,
-    /// Where run folders go
-    #[arg(short, long, value_name = "DIR", default_value = "runs")]
+    /// Directory of the run directories
+    #[arg(long = "runs", value_name = "DIR", default_value = "runs")]
     pub out: PathBuf,
     /// Succeed if there is nothing to run
     #[arg(long)]
     pub allow_empty: bool,
 }
 
-/// Runs a sweep, or a part of it.
-pub fn sweep(out: Out, registry: &Registry, args: &SweepArgs) -> Exit {
-    let done = Sweep::of(out, registry, args).and_then(|sweep| sweep.go());
+/// Runs a sweep or one of its shards.
+pub fn sweep(out: Console, registry: &Registry, args: &SweepArgs) -> Exit {
+    let done = Sweep::new(out, registry, args).and_then(|sweep| sweep.run());
     done.unwrap_or_else(|exit| exit)
 }
 
-/// A sweep whose runs are all there, and on disk.
-pub struct Complete {
-    /// Where it is.
-    pub folder: PathBuf,
-    /// What came of its runs.
-    pub rows: Vec<Row>,
-    /// What did not hold in some of them, for people.
+/// A sweep whose runs are all complete and saved.
+pub struct CompletedSweep {
+    /// The sweep's directory.
+    pub dir: PathBuf,
+    /// One row per run.
+    pub rows: Vec<RunRow>,
+    /// Description of the assertions that failed in some runs.
     pub unmet: String,
-    /// What became of its sentences.
-    pub judged: Vec<Judged>,
+    /// Results of the sweep-level assertions.
+    pub assertions: Vec<SweepAssertionResult>,
 }
 
-/// Runs all of a sweep that is missing, if it varies nothing but `axis`; prints nothing but mistakes.
+/// Completes a sweep that varies only `axis`. Prints only errors.
 pub fn complete(
-    out: Out,
+    out: Console,
     registry: &Registry,
     args: &SweepArgs,
     axis: &str,
-) -> Result<Complete, Exit> {
-    let sweep = Sweep::of(out, registry, args)?;
-    sweep.is_sound()?;
+) -> Result<CompletedSweep, Exit> {
+    let sweep = Sweep::new(out, registry, args)?;
+    sweep.check_unique_ids()?;
     let axes = &sweep.plan.description.axes;
     if let Some(other) = axes.iter().find(|other| other.name != axis) {
         let (file, name) = (args.file.display(), &other.name);
         let error = format!(
-            "{file} varies `{name}`, too: compared is along `{axis}` alone (`-p {name}=..` sets the other)"
+            "{file} also varies `{name}`, but the comparison is only along `{axis}` (fix it with `-p {name}=..`)"
         );
-        return Err(usage(out, &error));
+        return Err(usage_error(out, &error));
     }
     sweep.complete()
 }
 
 struct Sweep<'a> {
-    out: Out,
+    out: Console,
     registry: &'a Registry,
     args: &'a SweepArgs,
     sources: Sources,
     plan: Plan,
     shard: Shard,
-    folder: PathBuf,
+    dir: PathBuf,
 }
 
 impl<'a> Sweep<'a> {
-    /// Reads the file and makes the plan.
-    fn of(out: Out, registry: &'a Registry, args: &'a SweepArgs) -> Result<Sweep<'a>, Exit> {
+    /// Reads the file and plans the runs.
+    fn new(out: Console, registry: &'a Registry, args: &'a SweepArgs) -> Result<Sweep<'a>, Exit> {
         let shard =
-            shard(args.shard.as_deref(), args.shards).map_err(|error| usage(out, &error))?;
-        twice(args).map_err(|error| usage(out, &error))?;
-        let text = files::text(registry, &args.file).map_err(|trouble| match trouble {
-            ReadError::Content(error) => usage(out, &error),
+            shard(args.shard.as_deref(), args.shards).map_err(|error| usage_error(out, &error))?;
+        check_set_and_varied(args).map_err(|error| usage_error(out, &error))?;
+        let text = files::read_scenario(registry, &args.file).map_err(|failure| match failure {
+            ReadError::Content(error) => usage_error(out, &error),
             ReadError::System(error) => io_error(out, &error),
         })?;
-        let mut sources = files::graphs(registry);
+        let mut sources = files::library_sources(registry);
         let mut overrides = plan::overrides(&mut sources, &args.overriding);
         let file = sources.add(args.file.display().to_string(), text);
         let axes = args
@@ -175,27 +176,30 @@ impl<'a> Sweep<'a> {
             &variants,
             registry.entries(),
         );
-        let tell = |problems: &[Problem]| {
-            for problem in problems {
-                out.complain(format_args!("{}\n", human(&sources, problem, look_of(out))));
+        let report = |diagnostics: &[Diagnostic]| {
+            for diagnostic in diagnostics {
+                out.eprintln(format_args!(
+                    "{}\n",
+                    human(&sources, diagnostic, diagnostic_style(out))
+                ));
             }
         };
         let plan = match planned {
             Ok(plan) => plan,
-            Err(problems) => {
-                tell(&problems);
-                let errors = problems
+            Err(diagnostics) => {
+                report(&diagnostics);
+                let errors = diagnostics
                     .iter()
-                    .filter(|problem| problem.severity == Severity::Error);
-                out.complain(match errors.count() {
+                    .filter(|diagnostic| diagnostic.severity == Severity::Error);
+                out.eprintln(match errors.count() {
                     1 => "nothing was run: 1 error".to_owned(),
                     n => format!("nothing was run: {n} errors"),
                 });
                 return Err(Exit::Usage);
             }
         };
-        tell(&plan.warnings);
-        let folder = args.out.join(sweep::folder(&plan.description));
+        report(&plan.warnings);
+        let dir = args.out.join(sweep::folder(&plan.description));
         Ok(Sweep {
             out,
             registry,
@@ -203,103 +207,109 @@ impl<'a> Sweep<'a> {
             sources,
             plan,
             shard,
-            folder,
+            dir,
         })
     }
 
-    /// Runs those of these that are missing; gives all rows that there are now, and how many of these runs had been done before.
-    fn run_missing(&self, places: &[usize]) -> Result<(Merged, usize), Exit> {
-        let (mut part, done) = self.part(places)?;
-        let id = |place: &usize| &self.plan.runs[*place].id;
-        let missing = |place: &usize| !done.here.contains(id(place));
-        let todo: Vec<usize> = places.iter().copied().filter(missing).collect();
+    /// Executes the selected runs that have no result yet. Returns all rows and the number of reused ones.
+    fn run_missing(&self, selected_indices: &[usize]) -> Result<(MergedSweep, usize), Exit> {
+        let (mut shard_file, done) = self.open_shard_file(selected_indices)?;
+        let id = |index: &usize| &self.plan.runs[*index].id;
+        let missing = |index: &usize| !done.current_build.contains(id(index));
+        let todo: Vec<usize> = selected_indices.iter().copied().filter(missing).collect();
         let outdated = todo
             .iter()
-            .filter(|place| done.elsewhere.contains(id(place)));
+            .filter(|index| done.other_builds.contains(id(index)));
         match outdated.count() {
             0 => (),
-            1 => self.out.note("note: 1 row of another build is run again"),
+            1 => self.out.note("note: repeating 1 run from another build"),
             many => self.out.note(format_args!(
-                "note: {many} rows of another build are run again"
+                "note: repeating {many} runs from another build"
             )),
         }
-        let rows = self.execute(&mut part, &todo)?;
-        if interrupt::asked() {
+        let rows = self.execute(&mut shard_file, &todo)?;
+        if interrupt::is_requested() {
             return Err(Exit::Interrupted);
         }
-        // To read a row again takes as long as a short run.
+        // Parsing a row again takes as long as a short run.
         let merged = match rows.len() == self.plan.runs.len() {
-            true => Merged {
+            true => MergedSweep {
                 description: self.plan.description.clone(),
-                builds: vec![build(self.out).to_owned()],
+                builds: vec![build_id(self.out).to_owned()],
                 rows,
                 missing: Vec::new(),
-                passed_over: done.elsewhere,
+                excluded: done.other_builds,
             },
             false => self.merged()?,
         };
-        Ok((merged, places.len() - todo.len()))
+        Ok((merged, selected_indices.len() - todo.len()))
     }
 
-    /// Runs what is missing of the whole sweep, and gives all.
-    fn complete(&self) -> Result<Complete, Exit> {
-        let (merged, _) = self.run_missing(&self.places()?)?;
-        let finished = sweep::finish(&self.folder, &merged)
+    /// Completes the whole sweep and returns all rows.
+    fn complete(&self) -> Result<CompletedSweep, Exit> {
+        let (merged, _) = self.run_missing(&self.selected_indices()?)?;
+        let finished = sweep::finish(&self.dir, &merged)
             .and_then(|finished| {
-                folder::point_latest(&self.args.out, &self.folder).map(|()| finished)
+                run_directory::point_latest(&self.args.out, &self.dir).map(|()| finished)
             })
             .map_err(|error| io_error(self.out, &error.to_string()))?;
-        self.keep_examples(&merged.rows);
-        let again = |row: &Row| self.again(row);
-        let unmet = table::unmet(&merged.description, &merged.rows, self.out, &again);
-        Ok(Complete {
-            folder: self.folder.clone(),
+        self.save_examples(&merged.rows);
+        let reproduce_command = |row: &RunRow| self.reproduce_command(row);
+        let unmet = sweep_table::unmet(
+            &merged.description,
+            &merged.rows,
+            self.out,
+            &reproduce_command,
+        );
+        Ok(CompletedSweep {
+            dir: self.dir.clone(),
             rows: merged.rows,
             unmet,
-            judged: finished.judged,
+            assertions: finished.assertions,
         })
     }
 
-    /// Two points with one id would be one run.
-    fn is_sound(&self) -> Result<(), Exit> {
+    /// Checks that no two points have the same id.
+    fn check_unique_ids(&self) -> Result<(), Exit> {
         let ids: BTreeSet<&str> = self.plan.runs.iter().map(|run| run.id.as_str()).collect();
         if ids.len() == self.plan.runs.len() {
             return Ok(());
         }
         let error = "two points of this sweep are the same scenario (is a swept parameter set by --set, too?)";
-        Err(usage(self.out, error))
+        Err(usage_error(self.out, error))
     }
 
-    fn go(&self) -> Result<Exit, Exit> {
-        self.is_sound()?;
-        let places = self.places()?;
+    fn run(&self) -> Result<Exit, Exit> {
+        self.check_unique_ids()?;
+        let selected_indices = self.selected_indices()?;
         if self.args.list {
-            self.list(&places);
-            return Ok(Exit::Held);
+            self.list(&selected_indices);
+            return Ok(Exit::Success);
         }
-        if places.is_empty() {
-            return Ok(self.nothing());
+        if selected_indices.is_empty() {
+            return Ok(self.report_empty());
         }
         if !self.args.json {
-            self.out.answer(self.title());
+            self.out.print(self.title());
         }
         if self.plan.description.runs == self.plan.description.variants.len() {
-            let note = "note: nothing varies (`-s n=4,8,16..=64` is an axis, `--seeds 20` so many runs of each point)";
+            let note = "note: nothing varies (add an axis with `-s n=4,8,16..=64`, or repeat each point with `--seeds 20`)";
             self.out.note(note);
         }
-        let (merged, reused) = self.run_missing(&places)?;
-        Ok(self.conclude(&places, merged, reused))
+        let (merged, reused) = self.run_missing(&selected_indices)?;
+        Ok(self.report_results(&selected_indices, merged, reused))
     }
 
-    /// The places of the runs that are asked for.
-    fn places(&self) -> Result<Vec<usize>, Exit> {
-        let wanted: Option<Vec<String>> = match (&self.args.run, &self.args.only) {
+    /// Returns the indexes of the selected runs.
+    fn selected_indices(&self) -> Result<Vec<usize>, Exit> {
+        let selected: Option<Vec<String>> = match (&self.args.run, &self.args.only) {
             (Some(id), _) => Some(vec![id.clone()]),
             (None, Some(file)) => {
-                let text = files::text(self.registry, file).map_err(|trouble| match trouble {
-                    ReadError::Content(error) => usage(self.out, &error),
-                    ReadError::System(error) => io_error(self.out, &error),
-                })?;
+                let text =
+                    files::read_scenario(self.registry, file).map_err(|failure| match failure {
+                        ReadError::Content(error) => usage_error(self.out, &error),
+                        ReadError::System(error) => io_error(self.out, &error),
+                    })?;
                 let ids = text
                     .lines()
                     .filter_map(|line| line.split_whitespace().next());
@@ -308,77 +318,82 @@ impl<'a> Sweep<'a> {
             (None, None) => None,
         };
         let runs = &self.plan.runs;
-        if let Some(wanted) = &wanted {
+        if let Some(selected) = &selected {
             let unknown = |id: &&String| !runs.iter().any(|run| run.id == **id);
-            if let Some(id) = wanted.iter().find(unknown) {
-                let error = format!("this sweep has no run {id} (`--list` prints all)");
-                return Err(usage(self.out, &error));
+            if let Some(id) = selected.iter().find(unknown) {
+                let error = format!("this sweep has no run {id} (use `--list` to list the runs)");
+                return Err(usage_error(self.out, &error));
             }
         }
-        let wanted: Option<BTreeSet<String>> = wanted.map(|wanted| wanted.into_iter().collect());
-        let is_wanted = |place: &usize| {
-            wanted
+        let selected: Option<BTreeSet<String>> =
+            selected.map(|selected| selected.into_iter().collect());
+        let is_selected = |index: &usize| {
+            selected
                 .as_ref()
-                .is_none_or(|wanted| wanted.contains(&runs[*place].id))
-                && self.shard.has(*place)
+                .is_none_or(|selected| selected.contains(&runs[*index].id))
+                && self.shard.contains(*index)
         };
-        Ok((0..runs.len()).filter(is_wanted).collect())
+        Ok((0..runs.len()).filter(is_selected).collect())
     }
 
-    /// Is this all of the sweep, in one process?
+    /// Returns whether this process runs the whole sweep.
     fn is_whole(&self) -> bool {
         self.shard == Shard::default() && self.args.run.is_none() && self.args.only.is_none()
     }
 
-    /// The file that this process appends to, and the runs that were done before.
-    fn part(&self, places: &[usize]) -> Result<(ShardFile, Done), Exit> {
+    /// Opens this process's shard file, and returns its earlier results.
+    fn open_shard_file(
+        &self,
+        selected_indices: &[usize],
+    ) -> Result<(ShardFile, CompletedRuns), Exit> {
         let Shard { index, count } = self.shard;
         let name = if self.args.run.is_some() || self.args.only.is_some() {
-            // The same selection goes on with the same part.
-            let first = &self.plan.runs[places[0]].id;
-            let last = &self.plan.runs[places[places.len() - 1]].id;
-            format!("part-only-{first}-{last}-{}.jsonl", places.len())
+            // The same selection resumes the same file.
+            let first = &self.plan.runs[selected_indices[0]].id;
+            let last = &self.plan.runs[selected_indices[selected_indices.len() - 1]].id;
+            format!("part-only-{first}-{last}-{}.jsonl", selected_indices.len())
         } else {
             format!("part-{index}-of-{count}.jsonl")
         };
-        let refuse = |conflict| conflicting(self.out, conflict);
-        let path = self.folder.join(name);
-        let (part, mut done) =
-            ShardFile::open(&path, &self.plan, build(self.out)).map_err(refuse)?;
+        let refuse = |conflict| report_conflict(self.out, conflict);
+        let path = self.dir.join(name);
+        let (shard_file, mut done) =
+            ShardFile::open(&path, &self.plan, build_id(self.out)).map_err(refuse)?;
         if count == 1 {
             let merged = self.merged()?;
-            done.here.extend(merged.rows.iter().map(Row::id));
-            done.elsewhere.extend(merged.passed_over);
+            done.current_build
+                .extend(merged.rows.iter().map(RunRow::id));
+            done.other_builds.extend(merged.excluded);
         }
-        Ok((part, done))
+        Ok((shard_file, done))
     }
 
-    /// What this build has done in all parts that are in the folder.
-    fn merged(&self) -> Result<Merged, Exit> {
-        let parts = parts(&self.folder).map_err(|error| io_error(self.out, &error))?;
-        let merged = sweep::merge(&parts, Builds::Only(build(self.out)))
-            .map_err(|conflict| conflicting(self.out, conflict))?;
-        merged.ok_or_else(|| io_error(self.out, "the parts of the sweep have gone"))
+    /// Merges this build's results from all shard files in the directory.
+    fn merged(&self) -> Result<MergedSweep, Exit> {
+        let parts = read_shard_files(&self.dir).map_err(|error| io_error(self.out, &error))?;
+        let merged = sweep::merge(&parts, Builds::Only(build_id(self.out)))
+            .map_err(|conflict| report_conflict(self.out, conflict))?;
+        merged.ok_or_else(|| io_error(self.out, "the shard files of the sweep have disappeared"))
     }
 
-    fn execute(&self, part: &mut ShardFile, todo: &[usize]) -> Result<Vec<Row>, Exit> {
+    fn execute(&self, shard_file: &mut ShardFile, todo: &[usize]) -> Result<Vec<RunRow>, Exit> {
         interrupt::listen(false);
         let jobs = self.args.jobs.unwrap_or_else(|| {
             std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
         });
         let mut progress = Progress::new(todo.len(), self.args.json || self.out.is_quiet());
         let (mut violations, mut rows) = (0, Vec::new());
-        let mut trouble = None;
-        let mut take = |row: Row| {
+        let mut failure = None;
+        let mut on_row = |row: RunRow| {
             violations += usize::from(row.get("verdict").as_deref() != Some("pass"));
-            progress.now(&format!("{violations} not passed"));
-            progress.done();
-            if let Err(conflict) = part.append(&row) {
-                trouble = Some(conflict);
+            progress.set_message(&format!("{violations} not passed"));
+            progress.increment();
+            if let Err(conflict) = shard_file.append(&row) {
+                failure = Some(conflict);
                 return ControlFlow::Break(());
             }
             rows.push(row);
-            if interrupt::asked() {
+            if interrupt::is_requested() {
                 return ControlFlow::Break(());
             }
             ControlFlow::Continue(())
@@ -389,20 +404,20 @@ impl<'a> Sweep<'a> {
             self.registry.entries(),
             todo,
             jobs,
-            &mut take,
+            &mut on_row,
         );
         progress.finish();
-        let synced = part.sync();
+        let synced = shard_file.sync();
         executed.map_err(|error| {
-            self.out.complain(error);
+            self.out.eprintln(error);
             Exit::Usage
         })?;
-        if let Some(conflict) = trouble.or(synced.err()) {
-            return Err(conflicting(self.out, conflict));
+        if let Some(conflict) = failure.or(synced.err()) {
+            return Err(report_conflict(self.out, conflict));
         }
-        if interrupt::asked() {
-            self.out.complain(format_args!(
-                "interrupted: {} of {} runs were done; the same command goes on",
+        if interrupt::is_requested() {
+            self.out.eprintln(format_args!(
+                "interrupted: {} of {} runs were done; repeat the command to resume",
                 rows.len(),
                 todo.len()
             ));
@@ -410,18 +425,18 @@ impl<'a> Sweep<'a> {
         Ok(rows)
     }
 
-    /// For a report, which links points to runs. A sweep is whole without them.
-    fn keep_examples(&self, rows: &[Row]) {
+    /// Saves example runs for reports. The sweep is complete without them.
+    fn save_examples(&self, rows: &[RunRow]) {
         let registry = self.registry.entries();
-        let kept = sweep::keep_examples(&self.folder, &self.sources, &self.plan, registry, rows);
+        let kept = sweep::save_examples(&self.dir, &self.sources, &self.plan, registry, rows);
         if let Err(error) = kept {
             self.out
-                .note(format_args!("note: no examples for a report: {error}"));
+                .note(format_args!("note: cannot save the example runs: {error}"));
         }
     }
 
-    /// The command that runs one run by itself.
-    fn again(&self, row: &Row) -> String {
+    /// Returns the command that reproduces one run.
+    fn reproduce_command(&self, row: &RunRow) -> String {
         let Some(run) = self.plan.runs.iter().find(|run| run.id == row.id()) else {
             return String::new();
         };
@@ -432,19 +447,19 @@ impl<'a> Sweep<'a> {
         overriding.set.extend(sets);
         let variant = (!variant.is_empty()).then_some(variant.as_str());
         let file = self.args.file.display().to_string();
-        let words = plan::words_of(&file, variant, run.seed, &overriding);
-        format!("{} run {}", plan::program(), plan::command(&words))
+        let arguments = plan::arguments_for(&file, variant, run.seed, &overriding);
+        format!("{} run {}", plan::program(), plan::shell_join(&arguments))
     }
 }
 
-/// A parameter is either set or varied.
-fn twice(args: &SweepArgs) -> Result<(), String> {
+/// Rejects a parameter that is both set and varied.
+fn check_set_and_varied(args: &SweepArgs) -> Result<(), String> {
     let name = |text: &str| text.split('=').next().unwrap_or_default().trim().to_owned();
     let varied: Vec<String> = args.sweep.iter().map(|axis| name(axis)).collect();
     let both = args.overriding.params.iter().map(|param| name(param));
     match both.into_iter().find(|name| varied.contains(name)) {
         Some(name) => Err(format!(
-            "-p sets `{name}`, and -s varies it: which of them?"
+            "`{name}` is both set by -p and varied by -s; use only one"
         )),
         None => Ok(()),
     }
@@ -458,21 +473,21 @@ pub fn shard(shard: Option<&str>, shards: Option<u32>) -> Result<Shard, String> 
         Some(text) => {
             let shard: Shard = text.parse()?;
             match shards {
-                Some(shards) if shards != shard.count => Err(format!(
-                    "--shard {shard} and --shards {shards} contradict each other"
-                )),
+                Some(shards) if shards != shard.count => {
+                    Err(format!("--shard {shard} conflicts with --shards {shards}"))
+                }
                 _ => Ok(shard),
             }
         }
     }
 }
 
-fn usage(out: Out, error: &str) -> Exit {
-    out.complain(format_args!("error: {error}"));
+fn usage_error(out: Console, error: &str) -> Exit {
+    out.eprintln(format_args!("error: {error}"));
     Exit::Usage
 }
 
-fn io_error(out: Out, error: &str) -> Exit {
-    out.complain(format_args!("error: {error}"));
+fn io_error(out: Console, error: &str) -> Exit {
+    out.eprintln(format_args!("error: {error}"));
     Exit::Io
 }

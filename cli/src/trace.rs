@@ -1,84 +1,87 @@
-//! `stormglass trace`: the trace of a run as text, filtered, or the causal past of one event. For other programs there is
-//! `stormglass export`.
+//! `stormglass trace`: prints a filtered trace or the causal history of one event.
 //!
-//! What is printed event by event is read so, too, however long it is. Logical time and causal pasts need the whole trace.
+//! Traces of any length are streamed. Only logical clocks and causal histories need the whole trace in memory.
 
 use std::fmt::Write;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use scenarios::folder::{OpenTrace, open_trace, read_trace, unreadable};
-use scenarios::trace::{Header, TraceError, Whole};
-use sim_core::trace::clocks::{Lamport, Time, Vector, of_events};
-use sim_core::trace::{Record, Trace, What, causes, text};
+use scenarios::run_directory::{OpenTrace, open_trace, read_trace, unreadable};
+use scenarios::trace::{LoadedTrace, TraceError, TraceHeader};
+use sim_core::trace::clocks::{LamportTimestamp, LogicalTimestamp, VectorTimestamp, timestamps};
+use sim_core::trace::{Trace, TraceEvent, TraceEventKind, causes, text};
 
-use crate::build::tell_other;
+use crate::build_id::note_if_other_build;
+use crate::console::{Console, Style, sanitize};
+use crate::event_filter::EventFilter;
 use crate::exit::Exit;
-use crate::out::{Out, Style, harmless};
-use crate::selection::Selection;
 
-/// `stormglass trace`
+/// Arguments of `stormglass trace`.
 #[derive(Clone, Debug, Args)]
 pub struct TraceArgs {
-    /// A run folder, a trace file, or `latest`
+    /// A run directory, a trace file, or `latest`
     #[arg(default_value = "latest")]
     pub run: String,
     #[command(flatten)]
-    pub selection: Selection,
-    /// Print the numbers of the events
+    pub selection: EventFilter,
+    /// Print event numbers
     #[arg(long)]
     pub numbers: bool,
-    /// Print the logical time of the events: what happened before what
+    /// Print logical timestamps
     #[arg(long, value_name = "CLOCK")]
-    pub clocks: Option<Clocks>,
-    /// Where run folders are
-    #[arg(short, long, value_name = "DIR", default_value = "runs")]
+    pub clocks: Option<ClockKind>,
+    /// Directory of the run directories
+    #[arg(long = "runs", value_name = "DIR", default_value = "runs")]
     pub out: PathBuf,
 }
 
-/// The clock by which a trace tells what happened before what.
+/// A logical clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Clocks {
-    /// How many events of each process are known: tells order from concurrency
+pub enum ClockKind {
+    /// Vector clocks, which distinguish causal order from concurrency
     Vector,
-    /// One number: smaller for what happened before
+    /// Lamport clocks, which are consistent with causal order
     Lamport,
 }
 
 /// Prints a trace.
-pub fn trace(out: Out, args: &TraceArgs) -> Exit {
+pub fn trace(out: Console, args: &TraceArgs) -> Exit {
     let printed = if args.selection.why.is_some() || args.clocks.is_some() {
-        print_whole(out, args)
+        print_loaded(out, args)
     } else {
-        print_pieces(out, args)
+        print_streaming(out, args)
     };
     match printed {
-        Ok(()) => Exit::Held,
+        Ok(()) => Exit::Success,
         Err((error, exit)) => {
-            out.complain(format_args!("error: {error}"));
+            out.eprintln(format_args!("error: {error}"));
             exit
         }
     }
 }
 
-/// Reads a whole trace, and tells where it was; says so if it is cut off. An error comes with how the program ends.
-pub fn whole(out: Out, root: &Path, run: &str) -> Result<(Header, Trace, PathBuf), (String, Exit)> {
-    let (read, path) = read_trace(root, run).map_err(refused)?;
-    tell_other(out, &path);
-    let Whole {
+/// Reads a whole trace and returns it with its path. Warns if it is truncated.
+pub fn load_trace(
+    out: Console,
+    root: &Path,
+    run: &str,
+) -> Result<(TraceHeader, Trace, PathBuf), (String, Exit)> {
+    let (read, path) = read_trace(root, run).map_err(classify_io_error)?;
+    note_if_other_build(out, &path);
+    let LoadedTrace {
         header,
         trace,
-        cut_off,
+        truncation,
     } = read;
-    if let Some(cut_off) = cut_off {
-        warn(out, &path, cut_off);
+    if let Some(truncation) = truncation {
+        warn_truncated(out, &path, truncation);
     }
     Ok((header, trace, path))
 }
 
-/// A trace that is not there is a mistake of whoever asked for it.
-pub fn refused(error: io::Error) -> (String, Exit) {
+/// Converts a read error. A missing trace is a usage error.
+pub fn classify_io_error(error: io::Error) -> (String, Exit) {
     let exit = match error.kind() {
         io::ErrorKind::NotFound => Exit::Usage,
         _ => Exit::Io,
@@ -86,95 +89,95 @@ pub fn refused(error: io::Error) -> (String, Exit) {
     (error.to_string(), exit)
 }
 
-/// What there is of a trace that is cut off is good, and not all.
-pub fn warn(out: Out, path: &Path, cut_off: TraceError) {
-    out.complain(format_args!("warning: {}", unreadable(path, cut_off)));
+/// Warns that a trace is truncated.
+pub fn warn_truncated(out: Console, path: &Path, truncation: TraceError) {
+    out.eprintln(format_args!("warning: {}", unreadable(path, truncation)));
 }
 
-/// Reads a trace piece by piece, however long it is: makes a text of what is selected in each, and hands that on. Tells whether there was
-/// anything, and how many events were not recorded.
-pub fn in_pieces(
-    out: Out,
+/// Streams a trace, and passes the text of the selected events to a callback. Returns whether any event matched, and
+/// the number of unrecorded events.
+pub fn stream_trace(
+    out: Console,
     OpenTrace { mut reader, path }: OpenTrace,
-    selection: &Selection,
-    line: impl Fn(&mut String, &Trace, &Record),
+    selection: &EventFilter,
+    line: impl Fn(&mut String, &Trace, &TraceEvent),
     mut write: impl FnMut(&str) -> Result<(), (String, Exit)>,
 ) -> Result<(bool, u64), (String, Exit)> {
     let mut lines = String::new();
     let mut any = false;
     let cut_off = loop {
-        let piece = match reader.piece() {
+        let piece = match reader.chunk() {
             Ok(Some(piece)) => piece,
             Ok(None) => break None,
-            Err(cut_off @ TraceError::CutOff { .. }) => break Some(cut_off),
-            Err(error) => return Err(refused(unreadable(&path, error))),
+            Err(cut_off @ TraceError::Truncated { .. }) => break Some(cut_off),
+            Err(error) => return Err(classify_io_error(unreadable(&path, error))),
         };
         lines.clear();
         let records = piece.records.iter();
-        for record in records.filter(|one| selection.takes(piece, one)) {
+        for record in records.filter(|one| selection.matches(piece, one)) {
             line(&mut lines, piece, record);
         }
         any |= !lines.is_empty();
         write(&lines)?;
     };
     if let Some(cut_off) = cut_off {
-        warn(out, &path, cut_off);
+        warn_truncated(out, &path, cut_off);
     }
-    let left_out = reader.ending().map_or(0, |ending| ending.left_out);
+    let left_out = reader.footer().map_or(0, |ending| ending.left_out);
     Ok((any, left_out))
 }
 
-/// Prints a trace while it is read.
-fn print_pieces(out: Out, args: &TraceArgs) -> Result<(), (String, Exit)> {
-    let opened = open_trace(&args.out, &args.run).map_err(refused)?;
-    tell_other(out, &opened.path);
-    out.answer(title(opened.reader.header()));
-    let (any, left_out) = in_pieces(
+/// Prints a trace while reading it.
+fn print_streaming(out: Console, args: &TraceArgs) -> Result<(), (String, Exit)> {
+    let opened = open_trace(&args.out, &args.run).map_err(classify_io_error)?;
+    note_if_other_build(out, &opened.path);
+    out.print(title(opened.reader.header()));
+    let (any, unrecorded) = stream_trace(
         out,
         opened,
         &args.selection,
-        |lines, piece, record| line(lines, out, args.numbers, None, piece, record),
+        |lines, chunk, record| line(lines, out, args.numbers, None, chunk, record),
         |lines| {
-            out.answer(lines);
+            out.print(lines);
             Ok(())
         },
     )?;
     if !any {
         out.note("note: no event matches");
     }
-    out.answer(left_out_line(left_out));
+    out.print(unrecorded_line(unrecorded));
     Ok(())
 }
 
-/// Prints what takes the whole trace.
-fn print_whole(out: Out, args: &TraceArgs) -> Result<(), (String, Exit)> {
-    let (header, trace, _) = whole(out, &args.out, &args.run)?;
-    let records: Vec<&Record> = match args.selection.why {
+/// Prints output that needs the whole trace.
+fn print_loaded(out: Console, args: &TraceArgs) -> Result<(), (String, Exit)> {
+    let (header, trace, _) = load_trace(out, &args.out, &args.run)?;
+    let records: Vec<&TraceEvent> = match args.selection.why {
         Some(event) => {
-            let past = causes::of(&trace, event);
-            if past.is_empty() {
-                return Err((not_there(&trace, event), Exit::Usage));
+            let history = causes::causal_chain(&trace, event);
+            if history.is_empty() {
+                return Err((missing_event_message(&trace, event), Exit::Usage));
             }
-            past
+            history
         }
         None => trace.records.iter().collect(),
     };
-    let shown: Vec<&Record> = records
+    let selected: Vec<&TraceEvent> = records
         .into_iter()
-        .filter(|record| args.selection.takes(&trace, record))
+        .filter(|record| args.selection.matches(&trace, record))
         .collect();
-    if shown.is_empty() {
+    if selected.is_empty() {
         out.note("note: no event matches");
     }
-    as_text(out, args, &header, &trace, &shown);
+    print_events(out, args, &header, &trace, &selected);
     Ok(())
 }
 
-/// Why an event cannot be shown.
-pub fn not_there(trace: &Trace, event: u64) -> String {
+/// Returns the reason why an event is not in the trace.
+pub fn missing_event_message(trace: &Trace, event: u64) -> String {
     let last = trace.records.last().map_or(0, |record| record.id);
     if last == 0 {
-        "nothing was recorded of this run".to_owned()
+        "this run has no trace".to_owned()
     } else if trace.left_out > 0 && event > last {
         format!(
             "event {event} was not recorded: the trace ends at event {last} (`trace: Full` records more)"
@@ -186,8 +189,8 @@ pub fn not_there(trace: &Trace, event: u64) -> String {
     }
 }
 
-/// The first line of a trace as text.
-fn title(header: &Header) -> String {
+/// Returns the header line.
+fn title(header: &TraceHeader) -> String {
     let params = if header.params.is_empty() {
         String::new()
     } else {
@@ -195,20 +198,20 @@ fn title(header: &Header) -> String {
     };
     format!(
         "# {}  seed {}{}  times in ms\n",
-        harmless(&header.name),
+        sanitize(&header.name),
         header.seed,
-        harmless(&params)
+        sanitize(&params)
     )
 }
 
-/// One event as text.
+/// Formats one event.
 fn line(
     all: &mut String,
-    out: Out,
+    out: Console,
     numbers: bool,
     time: Option<&str>,
     trace: &Trace,
-    record: &Record,
+    record: &TraceEvent,
 ) {
     // Writing to a String cannot fail.
     if numbers {
@@ -217,74 +220,83 @@ fn line(
     if let Some(time) = time {
         let _ = write!(all, "{time} ");
     }
-    all.push_str(&coloured(out, trace, record));
+    all.push_str(&format_event(out, trace, record));
     all.push('\n');
 }
 
-/// An event as people read it, in the colour of its kind where there are colours.
-pub fn coloured(out: Out, trace: &Trace, record: &Record) -> String {
+/// Formats one event in the color of its kind.
+pub fn format_event(out: Console, trace: &Trace, record: &TraceEvent) -> String {
     let line = text::line(trace, record).to_string();
-    let line = harmless(line.trim_end());
+    let line = sanitize(line.trim_end());
     let style = match record.what {
-        What::Send { .. } => Style::Sent,
-        What::Recv { .. } => Style::Received,
-        What::Deliver(_) => Style::Good,
-        What::Crash(_)
-        | What::Recover(_)
-        | What::Fault(_)
-        | What::Over(_)
-        | What::Away(_)
-        | What::Join(_)
-        | What::Panic => Style::Bad,
-        What::Drop { .. }
-        | What::Duplicate { .. }
-        | What::Corrupt { .. }
-        | What::Hold { .. }
-        | What::Skip(_) => Style::Unsure,
-        What::Arm(..) | What::Disarm(_) | What::Timer(_) | What::Persist(_) => Style::Dim,
-        What::Request(_) | What::Mark(_) => Style::Strong,
+        TraceEventKind::Send { .. } => Style::Sent,
+        TraceEventKind::Recv { .. } => Style::Received,
+        TraceEventKind::Deliver(_) => Style::Success,
+        TraceEventKind::Crash(_)
+        | TraceEventKind::Recover(_)
+        | TraceEventKind::Fault(_)
+        | TraceEventKind::Over(_)
+        | TraceEventKind::Away(_)
+        | TraceEventKind::Join(_)
+        | TraceEventKind::Panic => Style::Failure,
+        TraceEventKind::Drop { .. }
+        | TraceEventKind::Duplicate { .. }
+        | TraceEventKind::Corrupt { .. }
+        | TraceEventKind::Hold { .. }
+        | TraceEventKind::Skip(_) => Style::Warning,
+        TraceEventKind::Arm(..)
+        | TraceEventKind::Disarm(_)
+        | TraceEventKind::Timer(_)
+        | TraceEventKind::Persist(_) => Style::Dim,
+        TraceEventKind::Request(_) | TraceEventKind::Mark(_) => Style::Bold,
     };
     out.style(style, line)
 }
 
-/// The last line, if there were more events.
-fn left_out_line(left_out: u64) -> String {
-    match left_out {
+/// Returns the final line of a truncated trace.
+fn unrecorded_line(unrecorded: u64) -> String {
+    match unrecorded {
         0 => String::new(),
         more => format!(
-            "# {more} more events were not recorded (of a simulation `stormglass run --trace full` records all up to `--trace-limit`, without `--twice`)\n"
+            "# {more} more events were not recorded (`stormglass run --trace full` without `--twice` records all, up to `--trace-limit`)\n"
         ),
     }
 }
 
-fn as_text(out: Out, args: &TraceArgs, header: &Header, trace: &Trace, shown: &[&Record]) {
+fn print_events(
+    out: Console,
+    args: &TraceArgs,
+    header: &TraceHeader,
+    trace: &Trace,
+    selected: &[&TraceEvent],
+) {
     let mut all = title(header);
     let numbers = args.numbers || args.selection.why.is_some();
     let times = args.clocks.map(|clocks| match clocks {
-        Clocks::Vector => times::<Vector>(trace, shown),
-        Clocks::Lamport => times::<Lamport>(trace, shown),
+        ClockKind::Vector => times::<VectorTimestamp>(trace, selected),
+        ClockKind::Lamport => times::<LamportTimestamp>(trace, selected),
     });
     let width = times.iter().flatten().map(String::len).max().unwrap_or(0);
-    for (place, record) in shown.iter().enumerate() {
+    for (index, record) in selected.iter().enumerate() {
         let time = times
             .as_ref()
-            .map(|times| format!("{:<width$}", times[place]));
+            .map(|times| format!("{:<width$}", times[index]));
         line(&mut all, out, numbers, time.as_deref(), trace, record);
     }
     if args.selection.why.is_none() {
-        all.push_str(&left_out_line(trace.left_out));
+        all.push_str(&unrecorded_line(trace.left_out));
     }
-    out.answer(all);
+    out.print(all);
 }
 
-/// The logical time of each of these events; nothing for what is no event of a process.
-fn times<T: Time>(trace: &Trace, shown: &[&Record]) -> Vec<String> {
-    let mut all = of_events::<T>(trace, |_| true);
-    let time = |record: &&Record| {
+/// Returns the logical timestamp of each event that belongs to a process.
+fn times<T: LogicalTimestamp>(trace: &Trace, selected: &[&TraceEvent]) -> Vec<String> {
+    let mut all = timestamps::<T>(trace, |_| true);
+    let time = |record: &&TraceEvent| {
         let (_, time) = all.find(|(one, _)| one.id == record.id)?;
         time.map(|time| time.to_string())
     };
-    shown
+    selected
         .iter()
         .map(time)
         .map(Option::unwrap_or_default)

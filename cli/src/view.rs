@@ -1,275 +1,284 @@
-//! `stormglass view`: a run as a page, in which one sees what happened and asks why.
+//! `stormglass view`: writes the HTML trace viewer for a run.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use clap::Args;
-use scenarios::folder;
-use scenarios::format::{Overrides, Scenario, Trace as Level, read};
+use scenarios::format::{Overrides, Scenario, TraceLevel as Level, read};
 use scenarios::json;
 use scenarios::registry::Registry;
-use scenarios::run::{self, Change, Options, Playback, StatusChange, playback, splits};
+use scenarios::run::{
+    self, Playback, RunOptions, StateChange, StatusChange, partition_layouts, playback,
+};
+use scenarios::run_directory;
 use serde_json::Value;
-use sim_core::trace::{fingerprint_text, first_difference};
-use viz::view::{Course, Split, State, Stood, Viewed, page};
+use sim_core::trace::{first_difference, format_fingerprint};
+use viz::view::{
+    AssertionStatusChange, MetricSeries, StateSnapshot, ViewerPartition, ViewerRun, page,
+};
 
+use crate::console::Console;
 use crate::exit::Exit;
 use crate::files;
-use crate::out::Out;
-use crate::over_time::courses;
+use crate::over_time::time_series;
 use crate::plan::{program, quoted};
-use crate::trace::{refused, whole};
+use crate::trace::{classify_io_error, load_trace};
 use crate::write::write_file;
 
-/// `stormglass view`
+/// Arguments of `stormglass view`.
 #[derive(Clone, Debug, Args)]
 pub struct ViewArgs {
-    /// Run folders, bundles, or `latest`; of two, the page shows where they part
+    /// Run directories, bundles, or `latest`; two runs are shown side by side
     #[arg(default_value = "latest")]
     pub run: Vec<String>,
-    /// Curves of these metrics over the time of the run, `throughput` or `p99(call_latency)`, beside those that its expectations name
+    /// Also plot these metrics over time, such as `throughput` or `p99(call_latency)`
     #[arg(long, value_name = "METRIC")]
     pub over_time: Vec<String>,
-    /// Where the page goes; else into the folder of the run, as `view.html`
+    /// Output file [default: `view.html` in the run directory]
     #[arg(short, long, value_name = "FILE")]
     pub output: Option<PathBuf>,
     /// Open it in a browser
     #[arg(long)]
     pub open: bool,
-    /// Where run folders are
+    /// Directory of the run directories
     #[arg(long, value_name = "DIR", default_value = "runs")]
     pub runs: PathBuf,
-    /// Replace a file that is not from Stormglass
+    /// Overwrite a file that Stormglass did not create
     #[arg(long)]
     pub force: bool,
 }
 
-/// Above so many events a run is not done again: its page shows what was recorded.
-const AGAIN_MAX: u64 = 1_000_000;
+/// Maximum number of events of a run that is re-executed. Longer runs are shown as recorded.
+const MAX_REEXECUTED_EVENTS: u64 = 1_000_000;
 
-/// Of many pages at once only those of runs as short as this show states and promises at every event.
-const CLOSE_MAX: u64 = 1_000;
+/// Maximum number of events for which a batch of viewers includes states and assertion statuses.
+const MAX_DETAILED_EVENTS: u64 = 1_000;
 
-/// Writes the page of a run, or of several.
-pub fn view(out: Out, registry: &Registry, args: &ViewArgs) -> Exit {
-    let (mut seen, mut folders) = (Vec::new(), Vec::new());
+/// Writes the viewer for one or more runs.
+pub fn view(out: Console, registry: &Registry, args: &ViewArgs) -> Exit {
+    let (mut loaded, mut dirs) = (Vec::new(), Vec::new());
     for run in &args.run {
-        let known = look(out, registry, &args.runs, run);
-        let known =
-            known.and_then(|(mut one, folder)| Ok((one.courses(&args.over_time)?, one, folder)));
-        match known {
-            Ok((courses, one, folder)) => {
-                seen.push((one, courses));
-                folders.push(folder);
+        let result = load_run(out, registry, &args.runs, run);
+        let result =
+            result.and_then(|(mut one, dir)| Ok((one.time_series(&args.over_time)?, one, dir)));
+        match result {
+            Ok((series, one, dir)) => {
+                loaded.push((one, series));
+                dirs.push(dir);
             }
             Err((error, exit)) => {
-                out.complain(format_args!("error: {error}"));
+                out.eprintln(format_args!("error: {error}"));
                 return exit;
             }
         }
     }
-    let mut viewed: Vec<Viewed<'_>> = seen
+    let mut viewer_data: Vec<ViewerRun<'_>> = loaded
         .iter()
-        .map(|(one, courses)| one.viewed(courses))
+        .map(|(one, series)| one.viewer_data(series))
         .collect();
-    if let [one, other] = viewed.as_mut_slice()
+    if let [one, other] = viewer_data.as_mut_slice()
         && let Some([first, second]) = first_difference(one.trace, other.trace)
     {
-        (one.parts, other.parts) = (first.map(|it| it.id), second.map(|it| it.id));
+        (one.diverges_at, other.diverges_at) = (first.map(|it| it.id), second.map(|it| it.id));
     }
-    let inside = inside(&folders);
+    let inside = default_output(&dirs);
     let output = args.output.as_ref().unwrap_or(&inside);
-    let exit = write_file(out, output, page(&viewed).as_bytes(), args.force);
-    if args.open && exit == Exit::Held {
+    let exit = write_file(out, output, page(&viewer_data).as_bytes(), args.force);
+    if args.open && exit == Exit::Success {
         return open(out, output);
     }
     exit
 }
 
-/// Where a page goes if nobody says: into the folder of its first run. That with others has a name of its own.
-fn inside(folders: &[PathBuf]) -> PathBuf {
-    let Some((first, others)) = folders.split_first() else {
+/// Returns the default output path, in the directory of the first run.
+fn default_output(dirs: &[PathBuf]) -> PathBuf {
+    let Some((first, others)) = dirs.split_first() else {
         return PathBuf::new();
     };
-    let with = others.iter().filter_map(|folder| folder.file_name());
+    let with = others.iter().filter_map(|dir| dir.file_name());
     let with: String = with
         .map(|name| format!("-with-{}", name.to_string_lossy()))
         .collect();
     first.join(format!("view{with}.html"))
 }
 
-/// A run as it is known: what was said of it, and its events.
-pub struct Seen {
-    /// `result.json` of its folder.
+/// A run that has been loaded for the viewer.
+pub struct LoadedRun {
+    /// The content of `result.json`.
     pub result: Value,
-    /// Its events, and more if it could be done again.
+    /// The events, with states if the run was re-executed.
     pub playback: Playback,
-    /// This program does the same run.
-    pub is_again: bool,
-    /// What was run, if this program understands it.
+    /// Whether re-execution reproduced the run.
+    pub is_reproduced: bool,
+    /// The scenario, if this program can read it.
     scenario: Option<Scenario>,
 }
 
-impl Seen {
-    /// The figures that are asked for, and those that expectations name, over the time of the run; none if it is not done again.
-    fn courses(&mut self, asked: &[String]) -> Result<Vec<Course>, (String, Exit)> {
+impl LoadedRun {
+    /// Returns the time series of the requested and asserted metrics, if the run was re-executed.
+    fn time_series(&mut self, requested: &[String]) -> Result<Vec<MetricSeries>, (String, Exit)> {
         match &mut self.scenario {
-            Some(scenario) if self.is_again => courses(scenario, asked),
-            _ if asked.is_empty() => Ok(Vec::new()),
+            Some(scenario) if self.is_reproduced => time_series(scenario, requested),
+            _ if requested.is_empty() => Ok(Vec::new()),
             _ => {
-                let why = "this run is too long for curves, or this program does another one";
-                Err((why.to_owned(), Exit::Usage))
+                let message = "cannot plot metrics: the run is too long, or this program does not reproduce it";
+                Err((message.to_owned(), Exit::Usage))
             }
         }
     }
 
-    fn viewed(&self, courses: &[Course]) -> Viewed<'_> {
+    fn viewer_data(&self, series: &[MetricSeries]) -> ViewerRun<'_> {
         let Playback {
             trace,
-            lights,
+            statuses,
             states,
             ..
         } = &self.playback;
-        let light = |light: &'_ StatusChange| Stood {
-            event: light.event,
-            sentence: light.sentence.clone(),
-            status: light.status.word(),
+        let status_change = |status_change: &'_ StatusChange| AssertionStatusChange {
+            event: status_change.event,
+            sentence: status_change.assertion.clone(),
+            status: status_change.status.as_str(),
         };
-        let state = |change: &'_ Change| State {
+        let state = |change: &'_ StateChange| StateSnapshot {
             event: change.event,
             node: change.node,
             text: change.text.clone(),
         };
-        let splits = self.scenario.as_ref().map(splits).unwrap_or_default();
-        let split = |split: &'_ run::Split| Split {
+        let splits = self
+            .scenario
+            .as_ref()
+            .map(partition_layouts)
+            .unwrap_or_default();
+        let split = |split: &'_ run::PartitionLayout| ViewerPartition {
             fault: split.fault,
             groups: split.groups.clone(),
             one_way: split.one_way,
         };
-        Viewed {
+        ViewerRun {
             result: &self.result,
             trace,
-            lights: lights.iter().map(light).collect(),
+            status_changes: statuses.iter().map(status_change).collect(),
             states: states.iter().map(state).collect(),
-            splits: splits.iter().map(split).collect(),
-            courses: courses.to_vec(),
-            parts: None,
+            partitions: splits.iter().map(split).collect(),
+            metrics: series.to_vec(),
+            diverges_at: None,
         }
     }
 }
 
-/// Reads a run, and does it again where that tells more: timers, states, how the promises stood. Its folder comes with it.
-pub fn look(
-    out: Out,
+/// Loads a run and its directory, and re-executes it to add timers, states and assertion statuses.
+pub fn load_run(
+    out: Console,
     registry: &Registry,
     root: &Path,
     run: &str,
-) -> Result<(Seen, PathBuf), (String, Exit)> {
-    let (text, path) = folder::read(root, run, folder::RESULT).map_err(refused)?;
+) -> Result<(LoadedRun, PathBuf), (String, Exit)> {
+    let (text, path) =
+        run_directory::read(root, run, run_directory::RESULT).map_err(classify_io_error)?;
     let result: Value = serde_json::from_str(&text)
         .map_err(|error| (format!("{}: {error}", path.display()), Exit::Io))?;
-    let folder = folder_of(root, &path);
-    let scenario = resolved(registry, &folder.join(folder::RESOLVED));
-    let again = scenario.as_ref().and_then(|it| again(it, &result));
-    let is_again = again.is_some();
+    let dir = run_dir_of(root, &path);
+    let scenario = load_resolved_scenario(registry, &dir.join(run_directory::RESOLVED));
+    let again = scenario.as_ref().and_then(|it| reexecute(it, &result));
+    let is_reproduced = again.is_some();
     if result["verdict"] == "nondeterministic" {
-        out.complain(format_args!(
+        out.eprintln(format_args!(
             "warning: this run is nondeterministic, and is shown as recorded\n{}",
-            crate::screen::NONDETERMINISM_CAUSES
+            crate::run_report::NONDETERMINISM_CAUSES
         ));
     }
     let mut playback = match again {
         Some(playback) => playback,
         None => Playback {
-            trace: whole(out, root, run)?.1,
+            trace: load_trace(out, root, run)?.1,
             fingerprint: 0,
-            lights: Vec::new(),
+            statuses: Vec::new(),
             states: Vec::new(),
         },
     };
     playback.trace.roles = roles(scenario.as_ref());
-    let seen = Seen {
+    let loaded = LoadedRun {
         result,
         playback,
-        is_again,
+        is_reproduced,
         scenario,
     };
-    Ok((seen, folder))
+    Ok((loaded, dir))
 }
 
-/// The page of a run that has a folder, alone.
-pub fn page_in(
-    out: Out,
+/// Returns the viewer for a saved run.
+pub fn render_saved_run(
+    out: Console,
     registry: &Registry,
     root: &Path,
     run: &str,
 ) -> Result<String, (String, Exit)> {
-    let (mut seen, _) = look(out, registry, root, run)?;
-    let courses = seen.courses(&[])?;
-    Ok(page(&[seen.viewed(&courses)]))
+    let (mut loaded, _) = load_run(out, registry, root, run)?;
+    let series = loaded.time_series(&[])?;
+    Ok(page(&[loaded.viewer_data(&series)]))
 }
 
-/// The page of a run that has no folder yet: of the scenario in this file, done now. None if this program cannot.
-pub fn page_of(registry: &Registry, path: &Path) -> Option<String> {
-    let text = files::text(registry, path).ok()?;
-    let mut sources = files::graphs(registry);
+/// Runs a scenario file and returns its viewer, or `None` if the file is invalid.
+pub fn render_scenario(registry: &Registry, path: &Path) -> Option<String> {
+    let text = files::read_scenario(registry, path).ok()?;
+    let mut sources = files::library_sources(registry);
     let file = sources.add(path.display().to_string(), text);
     let mut scenario = read(&sources, file, &Overrides::default(), registry.entries()).scenario?;
     scenario.trace = Level::Full;
-    let mut run = run::run(&scenario, Options::default());
-    let mut playback = if run.metrics.events <= CLOSE_MAX {
+    let mut run = run::run(&scenario, RunOptions::default());
+    let mut playback = if run.metrics.events <= MAX_DETAILED_EVENTS {
         playback(&scenario).filter(|playback| playback.fingerprint == run.fingerprint)?
     } else {
         Playback {
             trace: run.trace.take()?,
             fingerprint: run.fingerprint,
-            lights: Vec::new(),
+            statuses: Vec::new(),
             states: Vec::new(),
         }
     };
     playback.trace.roles = scenario.roles();
-    let again = format!("{} run {}", program(), quoted(&path.to_string_lossy()));
-    let mut seen = Seen {
-        result: json::run(&sources, &scenario, &run, &again),
+    let reexecute = format!("{} run {}", program(), quoted(&path.to_string_lossy()));
+    let mut loaded = LoadedRun {
+        result: json::run(&sources, &scenario, &run, &reexecute),
         playback,
-        is_again: true,
+        is_reproduced: true,
         scenario: Some(scenario),
     };
-    let courses = seen.courses(&[]).ok()?;
-    Some(page(&[seen.viewed(&courses)]))
+    let series = loaded.time_series(&[]).ok()?;
+    Some(page(&[loaded.viewer_data(&series)]))
 }
 
-/// The folder of a run in which this file is. What is the latest now will be another one soon: its own name is given.
-pub fn folder_of(root: &Path, file: &Path) -> PathBuf {
-    let folder = file.parent().unwrap_or(root);
-    fs::read_link(folder).map_or_else(|_| folder.to_owned(), |real| root.join(real))
+/// Returns the run directory that contains this file, under its permanent name.
+pub fn run_dir_of(root: &Path, file: &Path) -> PathBuf {
+    let dir = file.parent().unwrap_or(root);
+    fs::read_link(dir).map_or_else(|_| dir.to_owned(), |real| root.join(real))
 }
 
-/// The run as this program does it, if that is the same run.
-fn again(scenario: &Scenario, result: &Value) -> Option<Playback> {
-    if result["metrics"]["events"].as_u64()? > AGAIN_MAX {
+/// Re-executes a run. Returns `None` if the result differs.
+fn reexecute(scenario: &Scenario, result: &Value) -> Option<Playback> {
+    if result["metrics"]["events"].as_u64()? > MAX_REEXECUTED_EVENTS {
         return None;
     }
     let playback = playback(scenario)?;
-    (result["fingerprint"] == fingerprint_text(playback.fingerprint)).then_some(playback)
+    (result["fingerprint"] == format_fingerprint(playback.fingerprint)).then_some(playback)
 }
 
-/// The scenario that a run has left in its folder, if this program still understands it.
-pub fn resolved(registry: &Registry, path: &Path) -> Option<Scenario> {
-    let text = files::text(registry, path).ok()?;
-    let mut sources = files::graphs(registry);
+/// Reads the resolved scenario of a run directory, if this program can.
+pub fn load_resolved_scenario(registry: &Registry, path: &Path) -> Option<Scenario> {
+    let text = files::read_scenario(registry, path).ok()?;
+    let mut sources = files::library_sources(registry);
     let file = sources.add(path.display().to_string(), text);
     read(&sources, file, &Overrides::default(), registry.entries()).scenario
 }
 
-/// What each process of a run is, as far as its scenario is understood.
+/// Returns the role of each node.
 pub fn roles(scenario: Option<&Scenario>) -> Vec<String> {
     scenario.map(Scenario::roles).unwrap_or_default()
 }
 
-/// Shows a file in the browser of whoever sits here.
-fn open(out: Out, page: &Path) -> Exit {
+/// Opens a file in the default browser.
+fn open(out: Console, page: &Path) -> Exit {
     let program = match std::env::consts::OS {
         "macos" => "open",
         "windows" => "explorer",
@@ -281,10 +290,10 @@ fn open(out: Out, page: &Path) -> Exit {
         .stdout(Stdio::null())
         .stderr(Stdio::null());
     match command.status() {
-        // That of Windows always fails.
-        Ok(status) if status.success() || program == "explorer" => Exit::Held,
+        // The Windows opener always returns a nonzero status.
+        Ok(status) if status.success() || program == "explorer" => Exit::Success,
         _ => {
-            out.complain(format_args!(
+            out.eprintln(format_args!(
                 "error: `{program}` could not open {}",
                 page.display()
             ));

@@ -1,4 +1,4 @@
-//! Files that the command writes for whoever asks: nothing that is not from Stormglass gets lost.
+//! Writes output files without overwriting files that Stormglass did not create.
 
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -7,11 +7,11 @@ use std::path::Path;
 use scenarios::bundle::VERSIONS;
 use sim_core::trace::{csv, shiviz};
 
+use crate::console::Console;
 use crate::exit::Exit;
-use crate::out::Out;
 
-/// How the files begin that are from here, and what else stands near their beginning.
-const OURS: [(&[u8], &[u8]); 12] = [
+/// Signatures of the files that Stormglass writes: a prefix, and a marker near the start.
+const SIGNATURES: [(&[u8], &[u8]); 12] = [
     (
         b"<svg xmlns=\"http://www.w3.org/2000/svg\" role=\"img\" aria-label=\"",
         b"",
@@ -25,49 +25,53 @@ const OURS: [(&[u8], &[u8]); 12] = [
     (b"{\"resourceSpans\"", b"\"stormglass\""),
     (b"\x0a\x0d\x0d\x0a", b"Stormglass"),
     (shiviz::PATTERN.as_bytes(), b""),
-    (csv::HEAD.as_bytes(), b""),
+    (csv::HEADER.as_bytes(), b""),
     (b"{\"id\":", b",\"cause\":"),
 ];
 
-/// Can this file be replaced without a loss? So can one of ours, what is empty, and what is no file.
-fn is_ours(path: &Path) -> io::Result<bool> {
+/// Returns whether a path can be overwritten: it is a Stormglass file, empty, or not a regular file.
+fn is_safe_to_overwrite(path: &Path) -> io::Result<bool> {
     match fs::metadata(path) {
         Ok(about) if about.is_file() && about.len() > 0 => (),
         _ => return Ok(true),
     }
     let mut start = Vec::new();
     File::open(path)?.take(1_000).read_to_end(&mut start)?;
-    let says = |words: &[u8]| start.windows(words.len().max(1)).any(|part| part == words);
-    let is = |(first, words): &(&[u8], &[u8])| {
-        start.starts_with(first) && (words.is_empty() || says(words))
+    let contains = |marker: &[u8]| {
+        start
+            .windows(marker.len().max(1))
+            .any(|window| window == marker)
     };
-    Ok(OURS.iter().any(is))
+    let has_signature = |(prefix, marker): &(&[u8], &[u8])| {
+        start.starts_with(prefix) && (marker.is_empty() || contains(marker))
+    };
+    Ok(SIGNATURES.iter().any(has_signature))
 }
 
-/// Refuses a file that would be lost, unless `force` says that it may be.
-pub fn may_write(path: &Path, force: bool) -> Result<(), (String, Exit)> {
-    if force || is_ours(path).unwrap_or(false) {
+/// Fails if writing would overwrite a foreign file, unless `force` is set.
+pub fn check_overwrite(path: &Path, force: bool) -> Result<(), (String, Exit)> {
+    if force || is_safe_to_overwrite(path).unwrap_or(false) {
         return Ok(());
     }
     let error = format!(
-        "{}: this file is not from Stormglass, and stays as it is (--force replaces it)",
+        "{}: this file was not created by Stormglass; use --force to overwrite it",
         path.display()
     );
     Err((error, Exit::Usage))
 }
 
-/// Writes a file, unless one that is not ours would be lost.
-pub fn write_file(out: Out, path: &Path, bytes: &[u8], force: bool) -> Exit {
-    let written = may_write(path, force).and_then(|()| {
+/// Writes a file after the check of [`check_overwrite`].
+pub fn write_file(out: Console, path: &Path, bytes: &[u8], force: bool) -> Exit {
+    let written = check_overwrite(path, force).and_then(|()| {
         fs::write(path, bytes).map_err(|error| (format!("{}: {error}", path.display()), Exit::Io))
     });
     match written {
         Ok(()) => {
-            out.answer(format_args!("saved  {}\n", path.display()));
-            Exit::Held
+            out.print(format_args!("saved      {}\n", path.display()));
+            Exit::Success
         }
         Err((error, exit)) => {
-            out.complain(format_args!("error: {error}"));
+            out.eprintln(format_args!("error: {error}"));
             exit
         }
     }

@@ -1,4 +1,4 @@
-//! What people script against: file names, the parameter `n`, the JSON, exit codes and streams.
+//! The interface that scripts depend on: file names, the parameter `n`, JSON output, exit codes and output streams.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,13 +7,13 @@ use std::process::{Child, Command, Output, Stdio};
 use serde_json::Value;
 use tempfile::TempDir;
 
-/// Runs the command in a folder of its own, from which the library is `scenarios/`.
+/// Runs the command in a temporary directory with the scenario library in `scenarios/`.
 fn stormglass(arguments: &[&str]) -> Output {
     let folder = TempDir::new().expect("a folder");
     let command = env!("CARGO_BIN_EXE_stormglass");
     let output = Command::new(command)
         .args(arguments)
-        .arg("-o")
+        .arg("--runs")
         .arg(folder.path())
         .current_dir(root())
         .output();
@@ -24,7 +24,7 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// The document that `run --json` prints.
+/// Returns the output of `run --json`.
 fn json(arguments: &[&str]) -> Value {
     let output = stormglass(&[&["run", "--json"], arguments].concat());
     let text = String::from_utf8(output.stdout).expect("JSON is UTF-8");
@@ -36,9 +36,9 @@ fn json(arguments: &[&str]) -> Value {
     })
 }
 
-/// The table of failure-free costs, from the shipped files as people script them: any n, any seed.
+/// The library scenarios reproduce the table of failure-free costs for any n and any seed.
 #[test]
-fn shipped_files_cost_what_the_table_says() {
+fn library_scenarios_match_the_cost_table() {
     type Cost = fn(u64) -> (u64, u64);
     let table: [(&str, &[&str], Cost); 3] = [
         ("scenarios/multicast/best-effort.ron", &[], |n| (n - 1, n)),
@@ -76,9 +76,9 @@ fn shipped_files_cost_what_the_table_says() {
     }
 }
 
-/// One document with a schema; each run says what people script against.
+/// The output is one JSON document with a schema, and each run has the fields that scripts depend on.
 #[test]
-fn json_holds_what_is_promised() {
+fn json_contains_documented_fields() {
     let document = json(&[
         "scenarios/multicast/eager-sender-crash.ron",
         "--all-variants",
@@ -132,14 +132,14 @@ fn json_holds_what_is_promised() {
     );
 }
 
-/// The run is still going on when it is killed: nothing else can make it stop so early.
+/// The run is long enough that only the kill can stop it this early.
 #[test]
 #[expect(clippy::disallowed_methods, reason = "another process is waited for")]
-fn a_run_that_was_killed_leaves_what_it_recorded() {
+fn killed_run_leaves_a_partial_trace() {
     let folder = TempDir::new().expect("a folder");
     let mut run = Command::new(env!("CARGO_BIN_EXE_stormglass"))
         .args(["run", "scenarios/multicast/eager.ron", "-p", "n=2000"])
-        .args(["--trace", "full", "--quiet", "-o"])
+        .args(["--trace", "full", "--quiet", "--runs"])
         .arg(folder.path())
         .current_dir(root())
         .spawn()
@@ -158,7 +158,7 @@ fn a_run_that_was_killed_leaves_what_it_recorded() {
     };
     run.kill().expect("it goes on");
     run.wait().expect("it was killed");
-    // What is not a whole piece is lost.
+    // An incomplete chunk is lost.
     let length = fs::metadata(&part).expect("it is there").len();
     let file = fs::OpenOptions::new().write(true).open(&part);
     let cut = file.and_then(|file| file.set_len(length - 1));
@@ -172,21 +172,28 @@ fn a_run_that_was_killed_leaves_what_it_recorded() {
     let last = text.lines().last().expect("an event").trim_start();
     let last = last.split(' ').next().expect("its number");
     let warning = String::from_utf8_lossy(&output.stderr);
-    let cut_off = format!("the trace is cut off after event {last}, for its run did not come");
+    let cut_off =
+        format!("the trace is truncated after event {last} because the run did not finish");
     assert!(
         warning.starts_with("warning: ") && warning.contains(&cut_off),
         "{warning}"
     );
-    // What needs the whole makes do with it.
+    // Commands that need the whole trace also work on the partial one.
     let output = stormglass(&["trace", &place, "--why", "8191"]);
     assert_eq!(output.status.code(), Some(0), "{output:?}");
 }
 
-/// A run that goes on for long, with its folders here.
+/// Starts a long run whose run directory is under the given path.
 #[cfg(unix)]
 fn long_run(folder: &Path) -> Child {
     let run = Command::new(env!("CARGO_BIN_EXE_stormglass"))
-        .args(["run", "scenarios/multicast/eager.ron", "-p", "n=3000", "-o"])
+        .args([
+            "run",
+            "scenarios/multicast/eager.ron",
+            "-p",
+            "n=3000",
+            "--runs",
+        ])
         .arg(folder)
         .current_dir(root())
         .stdout(Stdio::piped())
@@ -195,11 +202,11 @@ fn long_run(folder: &Path) -> Child {
     run.expect("the command can be run")
 }
 
-/// Nobody is there to press Ctrl-C a second time.
+/// A non-interactive run must stop without a second Ctrl-C.
 #[test]
 #[cfg(unix)]
 #[expect(clippy::disallowed_methods, reason = "another process is waited for")]
-fn one_interrupt_ends_a_run_that_nobody_looks_at() {
+fn single_interrupt_stops_a_non_interactive_run() {
     use rustix::process::{Pid, Signal, kill_process};
 
     let folder = TempDir::new().expect("a folder");
@@ -215,13 +222,19 @@ fn one_interrupt_ends_a_run_that_nobody_looks_at() {
     assert_eq!(output.stdout, b"");
 }
 
-/// They write the same, and none is in the way of another.
+/// The processes write identical output and do not interfere with each other.
 #[test]
-fn several_processes_do_the_same_run_in_the_same_folder() {
+fn concurrent_identical_runs_share_a_run_directory() {
     let folder = TempDir::new().expect("a folder");
     let run = |_| {
         let run = Command::new(env!("CARGO_BIN_EXE_stormglass"))
-            .args(["run", "scenarios/multicast/eager.ron", "-p", "n=30", "-o"])
+            .args([
+                "run",
+                "scenarios/multicast/eager.ron",
+                "-p",
+                "n=30",
+                "--runs",
+            ])
             .arg(folder.path())
             .current_dir(root())
             .stdout(Stdio::piped())
@@ -234,7 +247,7 @@ fn several_processes_do_the_same_run_in_the_same_folder() {
         let output = run.wait_with_output().expect("it ends");
         assert_eq!(output.status.code(), Some(0), "{output:?}");
     }
-    let latest = scenarios::folder::latest(folder.path());
+    let latest = scenarios::run_directory::latest(folder.path());
     let files = fs::read_dir(&latest).expect("a folder");
     let names = files.map(|file| file.expect("a file").file_name().into_string());
     let mut names: Vec<String> = names.map(|name| name.expect("a plain name")).collect();

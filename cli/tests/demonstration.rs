@@ -1,4 +1,4 @@
-//! What the guide shows of real sockets, done as it stands there.
+//! Runs the guide's UDP examples exactly as written.
 
 // The demonstration ends with Ctrl-C, which a test can send only on Unix.
 #![cfg(unix)]
@@ -25,15 +25,15 @@ fn page() -> String {
     page.expect("it is there").replace("\r\n", "\n")
 }
 
-/// A folder of its own, in which the library is `scenarios/`.
+/// Returns a temporary directory with the scenario library in `scenarios/`.
 fn folder() -> TempDir {
     let folder = TempDir::new().expect("a folder");
     common::add_library(folder.path());
     folder
 }
 
-/// A line of a document as a command.
-fn command(folder: &Path, line: &str) -> Command {
+/// Converts a line of the documentation to a command.
+fn dispatch(folder: &Path, line: &str) -> Command {
     let mut words = line.split_whitespace();
     assert_eq!(words.next(), Some("stormglass"), "{line}");
     let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
@@ -42,14 +42,14 @@ fn command(folder: &Path, line: &str) -> Command {
 }
 
 fn run(folder: &Path, line: &str) -> Output {
-    command(folder, line).output().expect("it can be run")
+    dispatch(folder, line).output().expect("it can be run")
 }
 
 fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// A screen without its figures: those of a real run are never the same twice.
+/// Removes the numbers from command output, because they differ between real runs.
 fn shape(screen: &str) -> Vec<String> {
     let figure = |word: &str| {
         let mut shape = String::new();
@@ -74,7 +74,7 @@ fn shape(screen: &str) -> Vec<String> {
     screen.trim_end().lines().map(line).collect()
 }
 
-/// The screen of `udp run` in the guide is what is printed, figures aside, and the run replays.
+/// The output of `udp run` matches the guide except for the numbers, and the run replays.
 #[test]
 fn a_scenario_runs_on_real_sockets() {
     let page = page();
@@ -96,7 +96,7 @@ fn a_scenario_runs_on_real_sockets() {
     );
 }
 
-/// The lines of the demonstration in two terminals: keys, nodes, and what is done afterwards.
+/// Returns the commands of the two-terminal demo: key generation, the nodes and the follow-up commands.
 fn demonstration() -> Vec<String> {
     let page = page();
     let section = page.split("## Two terminals").nth(1).expect("a section");
@@ -107,7 +107,7 @@ fn demonstration() -> Vec<String> {
     lines.map(str::to_owned).collect()
 }
 
-/// Puts free ports into a list of peers, in place of those that `keygen` wrote.
+/// Replaces the ports that `keygen` wrote to a peers file with free ports.
 fn with_free_ports(peers: &Path) {
     let mut list = fs::read_to_string(peers).expect("keygen made it");
     let sockets: Vec<UdpSocket> = (0..2)
@@ -134,7 +134,8 @@ fn interrupt(node: &Child) {
     kill_process(pid, Signal::INT).expect("it lives");
 }
 
-/// Two nodes, each a program of its own, with keys: they begin at different times, are interrupted, judged and replayed.
+/// Starts two authenticated nodes as separate processes at different times, interrupts them, and checks and replays the
+/// run.
 #[test]
 fn the_demonstration_in_two_terminals_works() {
     let lines = demonstration();
@@ -146,13 +147,13 @@ fn the_demonstration_in_two_terminals_works() {
     assert!(run(here, keygen).status.success());
     with_free_ports(&here.join("keys/peers.ron"));
     let begin = |line: &str| -> Child {
-        let mut command = command(here, line);
+        let mut command = dispatch(here, line);
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         command.spawn().expect("it can be run")
     };
     let zero = begin(first);
     let since = Instant::now();
-    // The second is a while behind.
+    // Start the second node later.
     while !here.join("runs/node/n0-0.recording").exists() && since.elapsed().as_secs() < 20 {
         std::thread::yield_now();
     }
@@ -187,14 +188,14 @@ fn the_demonstration_in_two_terminals_works() {
     let replayed = run(here, replay);
     let said = text(&replayed.stdout);
     assert_eq!(replayed.status.code(), Some(0), "{said}");
-    // Without the keys that were used it cannot be done.
+    // Replay fails without the original keys.
     let without = run(here, "stormglass replay runs/node");
     assert_eq!(without.status.code(), Some(2), "{}", text(&without.stdout));
 }
 
-/// A key that others can read is refused, and the message says what to do.
+/// A key file that other users can read is rejected, and the error explains the fix.
 #[test]
-fn a_key_that_others_can_read_is_none() {
+fn key_readable_by_others_is_rejected() {
     let folder = folder();
     let (here, lines) = (folder.path(), demonstration());
     assert!(run(here, &lines[0]).status.success());

@@ -1,4 +1,4 @@
-//! The commands and screens of the documents, run as they stand there, and the links between documents.
+//! Runs the commands in the documentation, compares their output, and checks the links between documents.
 
 mod common;
 
@@ -19,7 +19,7 @@ fn read(page: &Path) -> String {
     text.replace("\r\n", "\n")
 }
 
-/// The pages of a folder of the repository.
+/// Returns the documentation pages in a repository directory.
 fn pages(folder: &str) -> Vec<PathBuf> {
     let entries = fs::read_dir(root().join(folder)).expect("a folder");
     let files = entries.map(|entry| entry.expect("a file").path());
@@ -49,7 +49,7 @@ fn guide(folder: &Path) -> Vec<PathBuf> {
 
 fn run(pages: &[PathBuf], others: &[&str]) {
     let cases = TestCases::new();
-    // Help is broken to the width of the terminal.
+    // Help text wraps at the terminal width.
     cases.env("COLUMNS", "100");
     for page in pages {
         cases.case(page);
@@ -60,9 +60,9 @@ fn run(pages: &[PathBuf], others: &[&str]) {
     cases.run();
 }
 
-/// The console blocks of the README and the guide, and those of `commands/`.
+/// Runs the console blocks in the README, the guide and `commands/`.
 #[test]
-fn documented_commands_do_what_the_documents_say() {
+fn documented_commands_match_their_output() {
     let folder = TempDir::new().expect("a folder");
     let guide = guide(folder.path());
     run(&guide, &["tests/commands/*.md", "tests/commands/*.toml"]);
@@ -74,10 +74,10 @@ fn documented_commands_do_what_the_documents_say() {
     }
 }
 
-/// Those that take long are fenced as `console,ignore`.
+/// Runs the slow commands, which are fenced as `console,ignore`.
 #[test]
 #[ignore = "heavy: a million nodes, for the release suite"]
-fn heavy_commands_do_what_the_documents_say() {
+fn slow_documented_commands_match_their_output() {
     let folder = TempDir::new().expect("a folder");
     let guide = guide(folder.path());
     for page in &guide {
@@ -90,13 +90,13 @@ fn heavy_commands_do_what_the_documents_say() {
     run(&guide, &[]);
 }
 
-/// A page without its code.
+/// Returns a page's text without its code.
 fn prose(page: &Path) -> String {
     let text = read(page);
     text.split("\n```").step_by(2).collect()
 }
 
-/// What a link calls a heading.
+/// Returns the link anchor for a heading.
 fn anchor(heading: &str) -> String {
     let heading = heading.trim_start_matches('#').trim().to_lowercase();
     heading
@@ -106,9 +106,9 @@ fn anchor(heading: &str) -> String {
         .collect()
 }
 
-/// A file that is renamed, or a heading, leaves no dead link behind.
+/// Detects broken links after a file or heading is renamed.
 #[test]
-fn links_lead_to_files_and_headings() {
+fn links_resolve_to_files_and_headings() {
     let folders = ["", "bench", "docs", "cli/tests/commands"];
     let mut dead = Vec::new();
     for page in folders.into_iter().flat_map(pages) {

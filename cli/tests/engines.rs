@@ -1,7 +1,7 @@
-//! The shards of a sweep under the engines that people have, and its tables in the readers that people use.
+//! Runs sweep shards under common job runners and loads sweep tables in common data frame libraries.
 //!
-//! What is not installed is not checked, and that is said. `.ci/release` installs all of it. `STORMGLASS_PYTHON` names a Python
-//! that has `hyperqueue`, `pandas` and `polars`; else it is `python3`.
+//! A test is skipped with a notice if its tool is not installed. `.ci/release` installs all tools. `STORMGLASS_PYTHON`
+//! selects a Python interpreter with `hyperqueue`, `pandas` and `polars`. Default: `python3`.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -15,7 +15,7 @@ const COMMAND: &str = env!("CARGO_BIN_EXE_stormglass");
 const FILES: [&str; 4] = ["runs.jsonl", "runs.csv", "points.csv", "sweep.json"];
 const SHARDS: u32 = 5;
 
-/// Past the harness, which keeps what a test that passes has printed.
+/// Prints a skip notice, bypassing the test harness's output capture.
 fn skip(what: &str, why: &str) {
     let mut line = String::new();
     let _ = writeln!(line, "\nNOT CHECKED: {what}\n        why: {why}");
@@ -43,13 +43,13 @@ fn done(command: &mut Command) -> Output {
     output
 }
 
-/// The folder of the only sweep below `out`.
+/// Returns the directory of the only sweep under `out`.
 fn folder(out: &Path) -> PathBuf {
     let mut entries = fs::read_dir(out.join("push-gossip-reach")).expect("a sweep");
     entries.next().expect("one").expect("a folder").path()
 }
 
-/// Shards that an engine has run, merged, are the bytes of the sweep that one process does.
+/// Asserts that the merged shards are byte-identical to a single-process sweep.
 fn merges_to_the_whole(parts: &Path) {
     let (whole, merged) = (
         TempDir::new().expect("a folder"),
@@ -64,11 +64,11 @@ fn merges_to_the_whole(parts: &Path) {
         &scenario(),
         "--seeds",
         "4",
-        "-o",
+        "--runs",
         &to,
     ]));
     let to = merged.path().display().to_string();
-    done(&mut stormglass(&["merge", &from, "-o", &to]));
+    done(&mut stormglass(&["merge", &from, "--runs", &to]));
     let (whole, merged) = (folder(whole.path()), folder(merged.path()));
     for name in FILES {
         let bytes = |folder: &Path| fs::read(folder.join(name)).expect("written");
@@ -102,7 +102,7 @@ fn gnu_parallel_runs_the_shards() {
             &scenario(),
             "--seeds",
             "4",
-            "-o",
+            "--runs",
         ])
         .arg(parts.path())
         .args(["--shard", &format!("{{}}/{SHARDS}"), ":::"])
@@ -112,7 +112,8 @@ fn gnu_parallel_runs_the_shards() {
     merges_to_the_whole(parts.path());
 }
 
-/// One task for each shard, numbered from 1 by HyperQueue itself; the task 0 does nothing.
+/// A script that submits one task per shard. Shards are numbered from 1 by HyperQueue's task ID, so task 0 does
+/// nothing.
 const HYPERQUEUE: &str = r#"
 import sys
 from hyperqueue import Job
@@ -124,7 +125,7 @@ with LocalCluster() as cluster:
     job = Job(max_fails=0)
     job.program(["true"])
     for _ in range(int(shards)):
-        job.program([command, "sweep", scenario, "--seeds", "4", "-o", out, "--shard", "auto", "--shards", shards],
+        job.program([command, "sweep", scenario, "--seeds", "4", "--runs", out, "--shard", "auto", "--shards", shards],
                     stdout="/dev/null", stderr="/dev/null")
     client.wait_for_jobs([client.submit(job)])
 "#;
@@ -150,7 +151,7 @@ fn hyperqueue_runs_the_shards() {
     merges_to_the_whole(parts.path());
 }
 
-/// The means of `points.csv` from the rows of `runs.csv` and `runs.jsonl`, by a reader that is not ours.
+/// A script that independently recomputes the means in `points.csv` from `runs.csv` and `runs.jsonl`.
 const PANDAS: &str = r#"
 import sys, pandas as pd
 folder = sys.argv[1]
@@ -187,7 +188,7 @@ fn tables_load_in_pandas_and_polars() {
         &scenario(),
         "--seeds",
         "4",
-        "-o",
+        "--runs",
         &to,
     ]));
     for (library, script) in [("pandas", PANDAS), ("polars", POLARS)] {

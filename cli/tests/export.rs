@@ -1,4 +1,4 @@
-//! Runs for other programs: each form has what its program looks for, and the programs open them.
+//! Export formats: each has the structure that its consumer expects, and external tools can open it.
 
 use std::ffi::OsStr;
 use std::fs;
@@ -14,14 +14,14 @@ fn stormglass(at: &Path, arguments: &[&str]) -> Output {
     command.output().expect("the command runs")
 }
 
-/// Runs a scenario of the library, whatever comes of it.
+/// Runs a library scenario and ignores its verdict.
 fn run(at: &Path, arguments: &[&str]) {
     let output = stormglass(at, &[&["run", "--trace", "full"], arguments].concat());
     let code = output.status.code();
     assert!(matches!(code, Some(0 | 1)), "{arguments:?}: {output:?}");
 }
 
-/// Exports the latest run, and gives what the file holds.
+/// Exports the latest run and returns the file's contents.
 fn exported(at: &Path, form: &str, more: &[&str]) -> Vec<u8> {
     let file = format!("run.{form}");
     let arguments = ["export", "latest", "--to", form, "-o", &file];
@@ -36,7 +36,7 @@ fn text(at: &Path, form: &str, more: &[&str]) -> String {
 }
 
 #[test]
-fn each_form_holds_the_run() {
+fn each_format_contains_the_run() {
     let folder = TempDir::new().expect("a folder");
     let at = folder.path();
     run(at, &["eager-sender-crash"]);
@@ -60,7 +60,7 @@ fn each_form_holds_the_run() {
     let spans: usize = spans.map(|it| it.as_array().expect("spans").len()).sum();
     assert_eq!(spans, sent + count("request"));
 
-    // Each block of a capture says how long it is; a message is a packet at both ends.
+    // Each capture block contains its length. A message appears as one packet at the sender and one at the receiver.
     let packets = exported(at, "pcapng", &[]);
     let word = |at: usize| u32::from_le_bytes(packets[at..at + 4].try_into().expect("four"));
     let (mut place, mut found) = (0, 0);
@@ -77,13 +77,13 @@ fn each_form_holds_the_run() {
     let svg = text(at, "svg", &[]);
     assert!(svg.starts_with("<svg") && svg.contains("Multicast"));
     assert!(exported(at, "png", &["--dark"]).starts_with(b"\x89PNG"));
-    // Clocks count the events of their processes: the second event of node 0 knows of two.
+    // Vector clocks count events per process, so node 0's second event has the value 2.
     let clocks = text(at, "shiviz", &["--nodes", "0"]);
     assert!(clocks.contains("\nn0 {\"n0\":2}\n"), "{clocks}");
 }
 
 #[test]
-fn a_picture_of_a_failure_shows_what_led_to_it() {
+fn failure_diagram_shows_causal_history() {
     let folder = TempDir::new().expect("a folder");
     let at = folder.path();
     run(at, &["lost-reply", "--variant", "no-key"]);
@@ -92,14 +92,14 @@ fn a_picture_of_a_failure_shows_what_led_to_it() {
     assert!(short.len() < long.len(), "{short}");
     assert!(short.contains("(cut)"), "the reply that was lost: {short}");
     assert_eq!(text(at, "mermaid", &["--why", "20"]), short);
-    // Programs that count want all.
+    // Formats for analysis tools include every event.
     let all = text(at, "jsonl", &[]);
     assert!(all.lines().count() > 30);
     assert_eq!(text(at, "jsonl", &["--why", "5"]).lines().count(), 2);
 }
 
 #[test]
-fn files_are_called_after_the_run_and_others_are_kept() {
+fn exports_are_named_after_the_run_and_keep_unrelated_files() {
     let folder = TempDir::new().expect("a folder");
     let at = folder.path();
     run(at, &["eager-sender-crash"]);
@@ -120,11 +120,11 @@ fn files_are_called_after_the_run_and_others_are_kept() {
         let said = String::from_utf8_lossy(&once.stdout).into_owned();
         let name = said
             .trim()
-            .strip_prefix("saved  ")
+            .strip_prefix("saved      ")
             .unwrap_or_else(|| panic!("{once:?}"));
         assert!(name.starts_with("eager-sender-crash-s42-"), "{name}");
         assert!(name.ends_with(&format!(".{ending}")), "{name}");
-        // What is from here can be replaced, under any name.
+        // A file that Stormglass exported can be overwritten, whatever its name.
         let again = stormglass(at, &["export", "latest", "--to", form, "-o", name]);
         assert_eq!(again.status.code(), Some(0), "{again:?}");
     }
@@ -135,7 +135,7 @@ fn files_are_called_after_the_run_and_others_are_kept() {
     assert!(shown.stdout.starts_with(b"id,cause,"), "{shown:?}");
 }
 
-/// Runs a program on a file; `None` if it is not installed.
+/// Runs a program on a file. Returns `None` if the program is not installed.
 fn opens(program: impl AsRef<OsStr>, arguments: &[&OsStr]) -> Option<Output> {
     let mut command = Command::new(&program);
     let output = command.args(arguments).stdin(Stdio::null()).output().ok()?;
@@ -147,7 +147,7 @@ fn opens(program: impl AsRef<OsStr>, arguments: &[&OsStr]) -> Option<Output> {
     Some(output)
 }
 
-/// The runs that programs have to open: of all sorts, some broken, one large.
+/// The runs that external tools must open. They include failing runs and one large run.
 const RUNS: [&[&str]; 10] = [
     &["eager-sender-crash"],
     &["eager-sender-crash", "--variant", "no-relay"],
@@ -161,11 +161,12 @@ const RUNS: [&[&str]; 10] = [
     &["eager", "-p", "n=100"],
 ];
 
-/// Graphviz, Wireshark, libxml and Mermaid open what is made for them. `STORMGLASS_MERMAID` names the script of Mermaid for browsers.
+/// Graphviz, Wireshark, libxml and Mermaid open the exported files. `STORMGLASS_MERMAID` is the path of Mermaid's
+/// browser script.
 #[test]
 #[ignore = "it needs large programs"]
 #[expect(clippy::print_stdout, reason = "it says what it has not checked")]
-fn programs_open_what_is_made_for_them() {
+fn external_tools_open_exported_files() {
     let mut missing = Vec::new();
     for arguments in RUNS {
         let folder = TempDir::new().expect("a folder");
@@ -196,7 +197,8 @@ fn programs_open_what_is_made_for_them() {
             None => missing.push("tshark"),
         }
 
-        // A run without a failure may be too large for a picture: then it says so, and a part of it is drawn.
+        // A passing run may be too large for a diagram. The command then reports that, and only part of the run is
+        // rendered.
         let is_large = stormglass(at, &["export", "--to", "svg", "-o", "x.svg"])
             .status
             .code()
@@ -241,7 +243,7 @@ fn programs_open_what_is_made_for_them() {
     }
 }
 
-/// Lets a browser draw a diagram as a page with Markdown does.
+/// Renders a diagram in a browser, as a Markdown page would.
 fn drawn_by_mermaid(at: &Path, script: &Path, diagram: &str) {
     let page = format!(
         "<!DOCTYPE html><meta charset=utf-8><script src=\"file://{}\"></script><pre id=out></pre><script>\n\
@@ -262,7 +264,7 @@ fn drawn_by_mermaid(at: &Path, script: &Path, diagram: &str) {
         "--virtual-time-budget=60000",
         "--dump-dom",
     ];
-    // A browser refuses to run as root with its protection.
+    // The browser does not run as root with its sandbox enabled.
     #[cfg(unix)]
     let is_root = rustix::process::geteuid().is_root();
     #[cfg(not(unix))]

@@ -1,4 +1,4 @@
-//! Scenarios that name files: what a run leaves elsewhere finds them, and what changes in them is noticed.
+//! Scenarios that reference data files: saved runs can still find the files, and changes to the files are detected.
 
 #[path = "files/verdicts.rs"]
 mod verdicts;
@@ -7,10 +7,10 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use scenarios::folder::latest;
+use scenarios::run_directory::latest;
 use tempfile::TempDir;
 
-/// What the command prints in this folder, and its exit code.
+/// Runs the command in a directory and returns its output and exit code.
 fn stormglass(folder: &Path, arguments: &[&str]) -> (String, Option<i32>) {
     let command = env!("CARGO_BIN_EXE_stormglass");
     let output = Command::new(command)
@@ -25,7 +25,7 @@ fn stormglass(folder: &Path, arguments: &[&str]) -> (String, Option<i32>) {
     )
 }
 
-/// A multicast over a network that loses half of what is sent, as a file beside it says.
+/// A multicast scenario with 50% message loss, defined by a data file next to it.
 const LOSSY: &str = r#"(
     name: "lossy", params: {"n": 4}, nodes: "n",
     network: (recorded: "lossy.csv"),
@@ -43,7 +43,7 @@ fn lossy() -> TempDir {
 }
 
 #[test]
-fn a_run_is_plotted_and_made_small_with_its_files() {
+fn run_with_data_files_can_be_plotted_and_minimized() {
     let folder = lossy();
     let ran = stormglass(folder.path(), &["run", "lossy.ron"]);
     assert_eq!(ran.1, Some(1), "{}", ran.0);
@@ -58,9 +58,9 @@ fn a_run_is_plotted_and_made_small_with_its_files() {
     assert!(again.0.contains("agreement"), "{}", again.0);
 }
 
-/// The library is inside the program, and so are its files.
+/// The scenario library and its data files are embedded in the binary.
 #[test]
-fn a_run_of_the_library_is_plotted_with_its_files() {
+fn library_run_with_data_files_can_be_plotted() {
     let folder = TempDir::new().expect("a folder");
     let ran = stormglass(folder.path(), &["run", "train"]);
     assert_eq!(ran.1, Some(0), "{}", ran.0);
@@ -70,7 +70,7 @@ fn a_run_of_the_library_is_plotted_with_its_files() {
 }
 
 #[test]
-fn a_sweep_does_its_runs_again_when_a_file_has_changed() {
+fn sweep_reruns_when_a_data_file_changes() {
     let folder = lossy();
     let sweep = || {
         stormglass(
@@ -90,15 +90,15 @@ fn a_sweep_does_its_runs_again_when_a_file_has_changed() {
 }
 
 #[test]
-fn a_copy_of_a_scenario_is_whole_or_not_there() {
+fn scenario_copy_is_all_or_nothing() {
     let folder = TempDir::new().expect("a folder");
     let table = folder.path().join("train.csv");
     fs::write(&table, "mine").expect("it is written");
-    let copy = |name| stormglass(folder.path(), &["new", "scenario", name, "--from", "train"]);
+    let copy = |name| stormglass(folder.path(), &["new", "scenario", name, "--copy", "train"]);
     let (text, exit) = copy("one");
     assert_eq!(exit, Some(2), "{text}");
     assert!(
-        text.contains("train.csv is there already; nothing was changed"),
+        text.contains("train.csv already exists; nothing was changed"),
         "{text}"
     );
     assert!(!folder.path().join("one.ron").exists());
@@ -179,7 +179,7 @@ fn a_name_that_windows_reserves_is_rejected_everywhere() {
     let commands: [&[&str]; 3] = [
         &["run", "eager", "--set", r#"name="aux""#],
         &["run", "eager", "--set", r#"name="draft.""#],
-        &["new", "scenario", "nul", "--from", "eager"],
+        &["new", "scenario", "nul", "--copy", "eager"],
     ];
     for words in commands {
         let (text, code) = stormglass(folder.path(), words);

@@ -1,4 +1,5 @@
-//! What authors of protocols meet first: the crate that `stormglass new protocol` writes, and the errors of likely mistakes.
+//! Tests the crate that `stormglass new protocol` generates, and the compiler errors for common mistakes of protocol
+//! authors.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,7 +12,7 @@ fn root() -> PathBuf {
         .expect("the repository is above the crate")
 }
 
-/// Writes the crate `token-ring` into a folder of its own.
+/// Generates the crate `token-ring` in a temporary directory.
 fn new_crate() -> (TempDir, PathBuf) {
     let folder = TempDir::new().expect("a folder");
     let output = Command::new(env!("CARGO_BIN_EXE_stormglass"))
@@ -29,7 +30,7 @@ fn new_crate() -> (TempDir, PathBuf) {
     (folder, own)
 }
 
-/// Runs `cargo` there, with what this workspace has built already: whether it succeeds, and what it says.
+/// Runs `cargo` in the crate, reusing this workspace's build artifacts. Returns whether it succeeded, and its output.
 fn cargo(own: &Path, words: &[&str]) -> (bool, String) {
     let output = Command::new(env!("CARGO"))
         .args(words)
@@ -48,7 +49,7 @@ fn succeeds(own: &Path, words: &[&str]) {
 }
 
 #[test]
-fn a_new_crate_is_a_crate() {
+fn new_protocol_generates_a_crate() {
     let (_folder, own) = new_crate();
     for file in [
         "Cargo.toml",
@@ -84,23 +85,23 @@ fn a_new_crate_builds_runs_and_passes() {
 
 #[test]
 #[ignore = "minutes: it checks Stormglass for a crate outside of this workspace"]
-fn likely_mistakes_are_told_in_words_of_this_field() {
+fn common_mistakes_produce_domain_specific_errors() {
     let (_folder, own) = new_crate();
     let mistakes = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/mistakes");
     fs::create_dir(own.join("examples")).expect("a new folder");
     for (name, told) in [
         (
             "message_without_payload",
-            "write `#[payload]` before the type",
+            "add `#[payload]` to the type definition",
         ),
         ("timer_without_copy", "`Alarm: Copy` is not satisfied"),
         (
             "port_unknown_to_scenarios",
-            "scenarios do not know the port `Tickets`",
+            "the port `Tickets` cannot be used in scenarios",
         ),
         (
             "process_in_the_place_of_its_recipe",
-            "scenarios do not know `Process`: it is no recipe",
+            "`Process` cannot be used as a protocol in scenarios",
         ),
     ] {
         let file = format!("{name}.rs");

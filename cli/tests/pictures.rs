@@ -1,4 +1,4 @@
-//! Pictures and pages from the command: the same bytes each time, with what a reader looks for.
+//! Charts and HTML reports: the output is deterministic and has the expected content.
 
 use std::fs;
 use std::path::Path;
@@ -30,7 +30,7 @@ fn library(file: &str) -> String {
     path.join(file).display().to_string()
 }
 
-/// Has the file been drawn twice to the same bytes? Gives them.
+/// Renders a file twice, asserts that the bytes are identical, and returns them.
 fn drawn(at: &Path, arguments: &[&str], name: &str) -> Vec<u8> {
     let all = |name| [arguments, &["-o", name]].concat();
     let again = format!("again-{name}");
@@ -45,7 +45,7 @@ fn drawn(at: &Path, arguments: &[&str], name: &str) -> Vec<u8> {
 }
 
 #[test]
-fn a_sweep_is_drawn_with_its_theory_and_a_fit() {
+fn sweep_chart_includes_theory_and_fit() {
     let folder = TempDir::new().expect("a folder");
     let at = folder.path();
     let file = library("sweeps/eager-messages.ron");
@@ -53,9 +53,9 @@ fn a_sweep_is_drawn_with_its_theory_and_a_fit() {
     let svg = drawn(at, &["plot", "latest", "--log", "--fit"], "plot.svg");
     let svg = String::from_utf8(svg).expect("text");
     for words in [
-        "eager-messages: messages against n",
+        "eager-messages: messages vs. n",
         "n·(n−1)",
-        "Fit of measured: n(n-1), at all 3 points",
+        "Fit for measured: n(n-1), at all 3 points",
         ">64<",
     ] {
         assert!(svg.contains(words), "no {words} in {svg}");
@@ -77,39 +77,42 @@ fn a_sweep_is_drawn_with_its_theory_and_a_fit() {
         !page.contains("<script") && !page.contains("src="),
         "it needs nothing else"
     );
-    // Each point leads to a run, and none of these failed.
+    // Each point links to a run, and none of these runs failed.
     let links: Vec<&str> = page.split("href=\"report.runs/").skip(1).collect();
     assert_eq!(links.len(), 3);
     for link in links {
         let (name, behind) = link.split_once('"').expect("it ends");
-        assert!(behind.starts_with(">one that passed<"));
+        assert!(behind.starts_with(">a passing run<"));
         let run = fs::read_to_string(at.join("report.runs").join(name)).expect("it is there");
         assert!(run.contains("<script class=\"run\""));
     }
     let file = library("sweeps/best-effort-messages.ron");
     done(at, &["sweep", &file, "--seeds", "2", "--plot", "one.svg"]);
     let one = fs::read_to_string(at.join("one.svg")).expect("a picture");
-    assert!(one.contains("n−1") && one.contains("best-effort-messages: messages against n"));
+    assert!(one.contains("n−1") && one.contains("best-effort-messages: messages vs. n"));
     let error = refused(at, &["plot", "latest", "-y", "mesages"]);
     assert!(error.contains("messages"), "{error}");
     let error = stormglass(at, &["plot", "nowhere"]);
     assert_eq!(error.status.code(), Some(2));
     let said = String::from_utf8_lossy(&error.stderr);
-    assert!(said.contains("there is no finished sweep here"), "{said}");
+    assert!(said.contains("no completed sweep found"), "{said}");
 }
 
-/// Each shard was run in a folder of its own, and brought here. The points are linked to runs all the same.
+/// Points link to their runs even if each shard ran in a separate directory and was merged here.
 #[test]
-fn a_sweep_that_was_merged_leads_to_its_runs() {
+fn merged_sweep_links_to_its_runs() {
     let folder = TempDir::new().expect("a folder");
     let at = folder.path();
     let file = library("sweeps/eager-messages.ron");
     for shard in ["1", "2"] {
         let part = format!("{shard}/2");
         let sweep = ["sweep", &file, "-s", "n=16,32,64", "--seeds", "3"];
-        done(at, &[&sweep[..], &["--shard", &part, "-o", shard]].concat());
+        done(
+            at,
+            &[&sweep[..], &["--shard", &part, "--runs", shard]].concat(),
+        );
     }
-    done(at, &["merge", "1", "2", "-o", "all"]);
+    done(at, &["merge", "1", "2", "--runs", "all"]);
     done(at, &["report", "latest", "--runs", "all", "-y", "messages"]);
     let page = fs::read_to_string(at.join("report.html")).expect("a page");
     assert_eq!(
@@ -119,9 +122,9 @@ fn a_sweep_that_was_merged_leads_to_its_runs() {
     );
 }
 
-/// Each run is in the table once, with a page that shows it.
+/// Each run appears once in the table and has its own page.
 #[test]
-fn a_folder_of_runs_is_a_page() {
+fn directory_of_runs_renders_as_a_report() {
     let folder = TempDir::new().expect("a folder");
     let at = folder.path();
     let scenario = library("multicast/eager-sender-crash.ron");
@@ -139,7 +142,7 @@ fn a_folder_of_runs_is_a_page() {
         let (run, _) = link.split_once('"').expect("it ends");
         assert!(at.join(run).is_file(), "{run}");
     }
-    assert!(refused(at, &["report", "runs", "-x", "n"]).contains("for sweeps"));
+    assert!(refused(at, &["report", "runs", "-x", "n"]).contains("apply to sweeps"));
 }
 
 #[test]
@@ -150,7 +153,7 @@ fn protocols_are_compared_on_the_same_seeds() {
     let asked = ["compare", &eager, &push, "-s", "n=8,16,32", "--seeds", "4"];
     let said = done(at, &asked);
     assert!(
-        said.contains("more than EagerMulticast, on the same seeds"),
+        said.contains("difference from EagerMulticast on the same seeds"),
         "{said}"
     );
     assert!(said.contains(" 32             992 "), "{said}");
@@ -178,13 +181,13 @@ fn protocols_are_compared_on_the_same_seeds() {
     .concat();
     assert!(done(at, &latency).contains("delivery_latency_p99 (ms)"));
     assert!(refused(at, &[&asked[..], &["-y", "latencies"]].concat()).contains("latencies"));
-    // A second axis is not averaged away, and a sentence that does not hold is the reason for the exit code.
+    // A second axis is not averaged out, and a violated assertion determines the exit code.
     let reach = library("sweeps/push-gossip-reach.ron");
     let error = refused(
         at,
         &["compare", &reach, &eager, "-s", "n=8,16", "--seeds", "2"],
     );
-    assert!(error.contains("varies `fanout`, too"), "{error}");
+    assert!(error.contains("also varies `fanout`"), "{error}");
     let (eager, bracha) = (
         library("sweeps/eager-messages.ron"),
         library("sweeps/bracha-messages.ron"),
@@ -202,7 +205,7 @@ fn protocols_are_compared_on_the_same_seeds() {
 }
 
 #[test]
-fn runs_are_drawn_from_their_traces() {
+fn runs_are_plotted_from_their_traces() {
     let folder = TempDir::new().expect("a folder");
     let at = folder.path();
     done(
@@ -222,16 +225,16 @@ fn runs_are_drawn_from_their_traces() {
     let latency = drawn(at, &["plot", "latest", "--latency"], "latency.svg");
     let latency = String::from_utf8(latency).expect("text");
     assert!(
-        latency.contains("latency of a delivery at another node (ms)"),
+        latency.contains("delivery latency at other nodes (ms)"),
         "{latency}"
     );
     let error = refused(at, &["plot", "nowhere", "--latency"]);
     assert!(error.contains("no such run"), "{error}");
 }
 
-/// The pictures of the README and the guide are what the commands there draw.
+/// The images in the README and the guide match the output of the documented commands.
 #[test]
-fn pictures_of_the_guide_are_those_of_its_commands() {
+fn guide_images_match_their_commands() {
     let folder = TempDir::new().expect("a folder");
     let at = folder.path();
     let shipped = Path::new(env!("CARGO_MANIFEST_DIR")).join("../viz/pictures");
@@ -297,9 +300,9 @@ fn pictures_of_the_guide_are_those_of_its_commands() {
     }
 }
 
-/// What the library says was published is what its sweeps find.
+/// The library's sweeps reproduce the published values that they cite.
 #[test]
-fn published_figures_stand_beside_what_is_measured() {
+fn published_values_appear_next_to_measured_values() {
     let folder = TempDir::new().expect("a folder");
     let at = folder.path();
     let said = done(
@@ -330,9 +333,9 @@ fn published_figures_stand_beside_what_is_measured() {
     );
 }
 
-/// A picture may be drawn again; what somebody else has made stays.
+/// A generated chart can be overwritten, but other files cannot.
 #[test]
-fn a_picture_replaces_no_file_of_somebody_else() {
+fn chart_does_not_overwrite_unrelated_files() {
     let folder = TempDir::new().expect("a folder");
     let at = folder.path();
     let file = library("sweeps/eager-messages.ron");

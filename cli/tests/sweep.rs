@@ -1,4 +1,4 @@
-//! A sweep that is killed with SIGKILL, and goes on: the bytes are those of one that was left in peace.
+//! Checks that a sweep that is killed with SIGKILL and resumed produces the same bytes as an uninterrupted sweep.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ const FILES: [&str; 5] = [
     "part-1-of-1.jsonl",
 ];
 
-/// So small n have a slope of their own.
+/// Assertions for the sweep. The fitted slope at such small n differs from the asymptotic one.
 const EXPECT: [&str; 2] = [
     "--set",
     "sweep.expect=[\"exponent(messages, n) in 1.9 .. 2.15\"]",
@@ -34,7 +34,7 @@ fn sweep(out: &Path, more: &[&str]) -> Command {
             "150",
             EXPECT[0],
             EXPECT[1],
-            "-o",
+            "--runs",
         ])
         .arg(out)
         .args(more);
@@ -52,7 +52,7 @@ fn done(mut command: Command) -> Output {
     output
 }
 
-/// The folder of the only sweep below `out`.
+/// Returns the directory of the only sweep under `out`.
 fn folder(out: &Path) -> Option<PathBuf> {
     let entries = fs::read_dir(out.join("eager-messages")).ok()?;
     let mut folders = entries.map(|entry| entry.expect("a folder").path());
@@ -66,7 +66,7 @@ fn files(out: &Path) -> Vec<Vec<u8>> {
     FILES.iter().map(read).collect()
 }
 
-/// How many lines the part has so far.
+/// Returns the current number of lines in the partial results file.
 fn lines(out: &Path) -> usize {
     let part = folder(out).map(|folder| folder.join("part-1-of-1.jsonl"));
     let bytes = part
@@ -76,7 +76,7 @@ fn lines(out: &Path) -> usize {
 }
 
 #[test]
-fn a_sweep_that_is_killed_goes_on_to_the_same_bytes() {
+fn killed_sweep_resumes_with_identical_output() {
     let (peace, war) = (
         TempDir::new().expect("a folder"),
         TempDir::new().expect("a folder"),
@@ -102,15 +102,15 @@ fn a_sweep_that_is_killed_goes_on_to_the_same_bytes() {
     assert!(killed >= 2, "it was killed at work {killed} times");
     let last = done(sweep(war.path(), &["-j2"]));
     let said = String::from_utf8_lossy(&last.stderr);
-    assert!(said.contains("had been done before"), "{said}");
+    assert!(said.contains("were reused"), "{said}");
     for ((name, a), b) in FILES.iter().zip(files(peace.path())).zip(files(war.path())) {
         assert!(a == b, "{name} differs");
     }
 }
 
-/// Shards in one folder, each killed at some byte by a cut of its file; merged elsewhere.
+/// The shards share a directory and are merged in another one. Each shard's file is truncated to simulate a kill.
 #[test]
-fn shards_merge_to_the_same_bytes_and_what_is_missing_is_told() {
+fn merged_shards_are_identical_and_missing_runs_are_reported() {
     let (whole, parts, merged) = (
         TempDir::new().expect("a folder"),
         TempDir::new().expect("a folder"),
@@ -127,7 +127,7 @@ fn shards_merge_to_the_same_bytes_and_what_is_missing_is_told() {
             .args(few)
             .args(["-s", "n=4,8,16..=64"])
             .args(EXPECT)
-            .arg("-o")
+            .arg("--runs")
             .arg(out)
             .args(more)
             .stdin(Stdio::null());
@@ -143,7 +143,7 @@ fn shards_merge_to_the_same_bytes_and_what_is_missing_is_told() {
         command
             .arg("merge")
             .arg(folder(parts.path()).expect("parts"))
-            .arg("-o")
+            .arg("--runs")
             .arg(merged.path())
             .args(more);
         command.output().expect("the command runs")
@@ -199,7 +199,7 @@ fn shards_merge_to_the_same_bytes_and_what_is_missing_is_told() {
 }
 
 #[test]
-fn the_list_is_the_order_of_the_table_and_one_run_can_be_run_alone() {
+fn list_matches_table_order_and_runs_execute_individually() {
     let out = TempDir::new().expect("a folder");
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/sweeps/eager-messages.ron");
     let command = |more: &[&str]| {
@@ -207,7 +207,7 @@ fn the_list_is_the_order_of_the_table_and_one_run_can_be_run_alone() {
         command
             .arg("sweep")
             .arg(&file)
-            .args(["-s", "n=4,5", "--seeds", "3", "-o"])
+            .args(["-s", "n=4,5", "--seeds", "3", "--runs"])
             .arg(out.path())
             .args(more);
         command.output().expect("the command runs")
@@ -240,17 +240,18 @@ fn the_list_is_the_order_of_the_table_and_one_run_can_be_run_alone() {
     assert_eq!(rows, ids);
 }
 
-/// What was found before a change of the protocol is not told as what is found after it.
+/// Results from before a protocol change are not reused after the change.
 #[test]
 #[cfg(target_os = "linux")] // appends to the executable, which would break its signature on macOS
-fn another_build_runs_again_what_was_done() {
+fn different_build_repeats_completed_runs() {
     let (whole, parts) = (
         TempDir::new().expect("a folder"),
         TempDir::new().expect("a folder"),
     );
     let this = Path::new(env!("CARGO_BIN_EXE_stormglass"));
     let other = whole.path().join("other");
-    // A child writes it: a file that this process has open, and with it any child that another test starts now, cannot be run.
+    // Copy the file in a child process. An executable cannot run while it is open for writing, and a child of a
+    // concurrent test could inherit our handle.
     let copied = Command::new("sh")
         .args(["-c", "cp \"$0\" \"$1\" && echo >> \"$1\""])
         .args([this, &other])
@@ -269,7 +270,7 @@ fn another_build_runs_again_what_was_done() {
     let sweep = |program: &Path, out: &Path, more: &[&str]| {
         let out = out.display().to_string();
         let axis = ["-s", "n=4,8,16..=64", "--seeds", "2"];
-        let args = [&["sweep", &file, "-o", &out], &axis[..], &EXPECT, more].concat();
+        let args = [&["sweep", &file, "--runs", &out], &axis[..], &EXPECT, more].concat();
         let (code, said) = run(program, &args);
         assert_eq!(code, Some(0), "{said}");
         said
@@ -278,8 +279,8 @@ fn another_build_runs_again_what_was_done() {
 
     assert_eq!(sweep(this, whole.path(), &[]), "");
     let first = table(whole.path());
-    let again = "note: 10 rows of another build are run again\n";
-    let reused = "note: 10 of these runs had been done before\n";
+    let again = "note: repeating 10 runs from another build\n";
+    let reused = "note: 10 of these runs were reused from earlier results\n";
     assert_eq!(sweep(&other, whole.path(), &[]), again);
     let runs = whole.path().display().to_string();
     let picture = whole.path().join("plot.svg").display().to_string();
@@ -294,8 +295,8 @@ fn another_build_runs_again_what_was_done() {
     assert_eq!(sweep(this, whole.path(), &[]), reused);
     assert!(table(whole.path()) == first, "the protocol is the same");
 
-    assert_eq!(run(this, &["run", &file, "-o", &runs]).0, Some(0));
-    let trace = ["trace", "latest", "-o", &runs];
+    assert_eq!(run(this, &["run", &file, "--runs", &runs]).0, Some(0));
+    let trace = ["trace", "latest", "--runs", &runs];
     assert_eq!(run(this, &trace), (Some(0), String::new()));
     let (_, said) = run(&other, &trace);
     assert!(
@@ -307,7 +308,7 @@ fn another_build_runs_again_what_was_done() {
     sweep(&other, parts.path(), &["--shard", "2/2"]);
     let of_parts = folder(parts.path()).expect("parts").display().to_string();
     let merged = parts.path().display().to_string();
-    let merge = ["merge", &of_parts, "-o", &merged];
+    let merge = ["merge", &of_parts, "--runs", &merged];
     let (code, said) = run(this, &merge);
     assert_eq!(code, Some(2), "{said}");
     for words in ["part-1-of-2.jsonl", "part-2-of-2.jsonl", "--mixed-builds"] {

@@ -1,181 +1,187 @@
-//! One part of a scenario's cluster in this process: engine, sockets, database, recording.
+//! The local instance of a scenario's cluster: its engine, sockets, database and recording.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use scenarios::format::{FaultKind, Scenario, Trigger};
+use scenarios::format::{FaultKind, Scenario, TriggerSpec};
 use scenarios::run::{Keys, Panicked};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::Moment;
 use sim_core::kernel::time::SimTime;
-use sim_core::sim::{Outcome, Part};
+use sim_core::sim::{InstanceConfig, SimOutcome};
 use sim_core::trace::MODEL_VERSION;
 use udp::clock::Clock;
-use udp::drive::{Bound, Failure, Listener, Ran, Site};
-use udp::host::first_number;
-use udp::recording::{Header, Recording, finish};
-use udp::store::{Identity, Opening, Store};
+use udp::event_loop::{BoundSockets, Listener, LoopError, LoopOutcome, TransportConfig};
+use udp::host::first_event_number;
+use udp::recording::{Header, RecordingWriter, finish};
+use udp::store::{Identity, OpenMode, Store};
 use udp::wire::Bounds;
 
-/// The nodes that live in this process, and where they keep what.
+/// The configuration of the nodes that run in this process, including their file locations.
 pub struct Deployment<'a> {
-    /// What is run.
+    /// The scenario to run.
     pub scenario: &'a Scenario,
-    /// Where the scenario was read.
+    /// Path of the scenario file.
     pub file: &'a str,
-    /// Who lives in this process.
-    pub here: BTreeSet<NodeId>,
-    /// Events and messages are numbered as those of this node.
+    /// The nodes that run in this process.
+    pub local_nodes: BTreeSet<NodeId>,
+    /// The node whose number range is used for events and messages.
     pub first: NodeId,
-    /// Clusters of different names do not hear each other.
+    /// The cluster name. Datagrams from other clusters are dropped.
     pub cluster: String,
-    /// Where each node of the whole cluster listens.
+    /// The address of every node in the cluster.
     pub addresses: Vec<SocketAddr>,
-    /// Where a group send goes as one datagram, if it does.
+    /// The multicast group, if any.
     pub group: Option<SocketAddr>,
     /// The keys of authenticated links.
     pub keys: Keys,
-    /// Fingerprints of the keys, if they are from files.
-    pub key_names: Vec<(NodeId, String)>,
-    /// The database.
+    /// Fingerprints of the keys that were loaded from files.
+    pub key_fingerprints: Vec<(NodeId, String)>,
+    /// Path of the database.
     pub state: PathBuf,
-    /// Is it there already?
-    pub opening: Opening,
-    /// The folder of the recording and the metrics.
-    pub folder: PathBuf,
-    /// What lives here, in names of files: `all`, `n2`.
+    /// Whether to create the database or open an existing one.
+    pub open_mode: OpenMode,
+    /// Directory for the recording and the metrics.
+    pub directory: PathBuf,
+    /// The instance name used in file names, such as `all` or `n2`.
     pub name: String,
-    /// The network of the scenario is left out.
+    /// Whether to skip the scenario's network model.
     pub own_network: bool,
 }
 
-/// When a deployment starts.
-pub struct Start {
-    /// The clock of the run, if another process has started it; else the run starts when all is ready.
+/// The start conditions of a deployment.
+pub struct StartConditions {
+    /// The run's clock, if another process has started it. Otherwise, the clock starts when the deployment is ready.
     pub clock: Option<Clock>,
-    /// The time on that clock.
+    /// The start time on that clock.
     pub since: SimTime,
-    /// Faults that have struck before.
-    pub spent: BTreeSet<u32>,
-    /// Whose stable storage is lost.
+    /// Faults that have already fired.
+    pub fired_faults: BTreeSet<u32>,
+    /// The node whose stable storage was lost, if any.
     pub lost: Option<NodeId>,
 }
 
-impl Start {
-    /// Now, for the first time.
+impl StartConditions {
+    /// Returns the conditions for a first start at time zero.
     #[must_use]
-    pub fn now() -> Start {
-        Start {
+    pub fn now() -> StartConditions {
+        StartConditions {
             clock: None,
             since: SimTime::ZERO,
-            spent: BTreeSet::new(),
+            fired_faults: BTreeSet::new(),
             lost: None,
         }
     }
 
-    /// Now, at this time of the scenario, for somebody who has lived before. Nobody knows any more which crashes have struck it that
-    /// wait for something to happen: none of them does so again. Those at a time that is past are over anyway.
+    /// Returns the conditions for a restart at scenario time `since`. It is unknown which event-triggered crashes have
+    /// already fired, so all of them are disabled. Crashes scheduled for an earlier time do not fire either.
     #[must_use]
-    pub fn again(scenario: &Scenario, since: SimTime) -> Start {
-        let waits = |trigger: &Option<Trigger>| matches!(trigger, Some(Trigger::When(_)));
+    pub fn restart(scenario: &Scenario, since: SimTime) -> StartConditions {
+        let is_event_triggered =
+            |trigger: &Option<TriggerSpec>| matches!(trigger, Some(TriggerSpec::When(_)));
         let faults = (0..).zip(&scenario.faults);
         let crashes = faults.filter(|(_, fault)| {
-            matches!(fault.kind, FaultKind::Crash { .. }) && waits(&fault.trigger)
+            matches!(fault.kind, FaultKind::Crash { .. }) && is_event_triggered(&fault.trigger)
         });
-        Start {
+        StartConditions {
             since,
-            spent: crashes.map(|(number, _)| number).collect(),
-            ..Start::now()
+            fired_faults: crashes.map(|(number, _)| number).collect(),
+            ..StartConditions::now()
         }
     }
 }
 
 /// The result of a deployment.
 pub struct DeploymentOutcome {
-    /// How the loop ended, and what it counted.
-    pub ran: Ran,
-    /// What the engine says of its part.
-    pub outcome: Outcome,
-    /// A protocol that panicked.
+    /// The event loop's stop reason and counters.
+    pub ran: LoopOutcome,
+    /// The engine's outcome for this instance.
+    pub outcome: SimOutcome,
+    /// The protocol's panic, if any.
     pub panicked: Option<Panicked>,
 }
 
 impl Deployment<'_> {
-    /// Binds the sockets and opens the database; then asks when to begin, and runs until all is over.
+    /// Binds the sockets, opens the database, calls `begin` to get the start conditions, and runs to completion.
     ///
     /// # Errors
-    /// If sockets, the database or the recording fail, or `begin` does.
+    /// Fails on a socket, database or recording error, or if `begin` fails.
     pub fn run(
         self,
         listener: &mut dyn Listener,
-        begin: impl FnOnce(&Bound) -> Result<Start, Failure>,
-    ) -> Result<DeploymentOutcome, Failure> {
-        let nodes: Vec<NodeId> = self.here.iter().copied().collect();
+        begin: impl FnOnce(&BoundSockets) -> Result<StartConditions, LoopError>,
+    ) -> Result<DeploymentOutcome, LoopError> {
+        let nodes: Vec<NodeId> = self.local_nodes.iter().copied().collect();
         let identity = Identity {
             cluster: self.cluster.clone(),
             program: self.scenario.protocol_text.clone(),
         };
-        let bound = Bound::new(Site {
+        let bound = BoundSockets::new(TransportConfig {
             cluster: self.cluster,
             // Keys that are derived from the seed are not secret.
-            keys: self.key_names.first().map(|(node, _)| (self.keys)(*node)),
+            keys: self
+                .key_fingerprints
+                .first()
+                .map(|(node, _)| (self.keys)(*node)),
             addresses: self.addresses,
             group: self.group,
-            here: self.here.clone(),
+            local_nodes: self.local_nodes.clone(),
             bounds: Bounds::STANDARD,
         })?;
-        let mut store = Store::open(&self.state, &identity, &nodes, self.opening)?;
-        let Start {
+        let mut store = Store::open(&self.state, &identity, &nodes, self.open_mode)?;
+        let StartConditions {
             clock,
             since,
-            spent,
+            fired_faults,
             lost,
         } = begin(&bound)?;
         if let Some(node) = lost {
-            store.lose(node)?;
+            store.erase(node)?;
         }
-        let lives = store.begin_lives(&nodes)?;
-        let life = lives.first().map_or(0, |life| life.incarnation);
-        let part = Part {
-            here: self.here,
+        let boot_states = store.begin_incarnations(&nodes)?;
+        let incarnation = boot_states
+            .first()
+            .map_or(0, |incarnation| incarnation.incarnation);
+        let part = InstanceConfig {
+            here: self.local_nodes,
             since,
             choices: udp::entropy()?,
-            base: first_number(self.first, life)?,
-            spent,
+            base: first_event_number(self.first, incarnation)?,
+            spent: fired_faults,
             own_network: self.own_network,
         };
         let header = Header {
             model_version: MODEL_VERSION,
             scenario: self.scenario.resolved(),
-            // It may be replayed from another folder.
+            // The path is absolute, because the recording may be replayed from another directory.
             file: std::path::absolute(self.file)?.display().to_string(),
             part: part.clone(),
-            keys: self.key_names,
+            keys: self.key_fingerprints,
         };
         let path = |number: u32| {
-            self.folder
+            self.directory
                 .join(format!("{}-{number}.recording", self.name))
         };
-        // Behind those of former lives, if there were any.
-        let free = (0..u32::MAX).find(|number| life == 0 || !path(*number).exists());
-        let recording = Recording::create(&path(free.unwrap_or(u32::MAX)), header)?;
-        let mut engine = scenarios::run::live(self.scenario, part, self.keys, None);
+        // Number the recording after those of earlier incarnations.
+        let free = (0..u32::MAX).find(|number| incarnation == 0 || !path(*number).exists());
+        let recording = RecordingWriter::create(&path(free.unwrap_or(u32::MAX)), header)?;
+        let mut engine = scenarios::run::real_time_engine(self.scenario, part, self.keys, None);
         let drive = bound
-            .drive(
+            .into_event_loop(
                 engine.as_mut(),
-                clock.unwrap_or_else(|| Clock::start().showing(since)),
+                clock.unwrap_or_else(|| Clock::start().with_current_time(since)),
             )
             .with_store(store)
             .with_recording(recording);
-        let ran = drive.run(&lives, listener)?;
-        let outcome = finish(engine.as_mut(), (ran.ended, ran.quiet_since));
+        let ran = drive.run(&boot_states, listener)?;
+        let outcome = finish(engine.as_mut(), (ran.stop_reason, ran.quiescent_since));
         let panicked = ran.panic.as_ref().map(|cause| {
             let at = Moment {
                 at: outcome.at,
                 event: outcome.events.saturating_sub(1),
             };
-            Panicked::caught(cause.as_ref(), at)
+            Panicked::from_payload(cause.as_ref(), at)
         });
         Ok(DeploymentOutcome {
             ran,

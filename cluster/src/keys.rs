@@ -1,4 +1,4 @@
-//! With which keys nodes live and are replayed: those of files, where there are some, or those that follow from the seed.
+//! Key selection for runs and replays. Keys come from files if any are given, and are otherwise derived from the seed.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -7,108 +7,114 @@ use std::rc::Rc;
 
 use abstractions::link::Keyring;
 use scenarios::format::Scenario;
-use scenarios::run::{Keys, keys_of_seed};
+use scenarios::run::{Keys, keys_from_seed};
 use sim_core::kernel::id::NodeId;
-use udp::keys::{PublicKey, Secret};
+use udp::keys::{PublicKey, SecretKey};
 use udp::peers::Peers;
 use udp::recording::Header;
 
-/// The keys of nodes, and the fingerprints of those that are from files.
+/// The keys of the nodes, with the fingerprints of those loaded from files.
 pub struct NodeKeys {
-    /// The keys.
+    /// The lookup function for each node's keyring.
     pub keys: Keys,
-    /// Whose secret is from a file, and its fingerprint.
-    pub names: Vec<(NodeId, String)>,
+    /// The owner and fingerprint of each secret key loaded from a file.
+    pub fingerprints: Vec<(NodeId, String)>,
 }
 
-/// Why a run has no keys.
+/// An error from selecting the keys of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KeysError {
-    /// The peers have keys, and no secret was given.
-    Unchosen,
-    /// The secret with this fingerprint was used, and is not given.
+    /// The peers have public keys, but no secret key was given.
+    NoSecretKey,
+    /// The run used the secret key with this fingerprint, but that key was not given.
     Missing(NodeId, String),
-    /// A file cannot be read or does not belong to the peers, as this says.
-    Unfit(String),
+    /// A file is unreadable or does not match the peers. Holds the error message.
+    InvalidFile(String),
 }
 
 impl fmt::Display for KeysError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            KeysError::Unchosen => f.write_str("the peers have keys: say which one is this node's"),
+            KeysError::NoSecretKey => {
+                f.write_str("the peers have public keys: specify this node's secret key")
+            }
             KeysError::Missing(node, name) => write!(f, "this run used the key {name} of {node}"),
-            KeysError::Unfit(why) => f.write_str(why),
+            KeysError::InvalidFile(why) => f.write_str(why),
         }
     }
 }
 
 impl std::error::Error for KeysError {}
 
-fn unfit(error: impl fmt::Display) -> KeysError {
-    KeysError::Unfit(error.to_string())
+fn invalid_file(error: impl fmt::Display) -> KeysError {
+    KeysError::InvalidFile(error.to_string())
 }
 
-/// The keys of a run: from files of secrets where there are some, else from the seed.
+/// Loads the keys of a run from secret key files, or derives them from the seed if there are no files.
 ///
 /// # Errors
-/// If the peers have keys and there is no file, or a file without a peer.
-pub fn keys_of_files(
+/// Fails if the peers have keys but no file is given, or if a file is unreadable or matches no peer.
+pub fn keys_from_files(
     scenario: &Scenario,
     files: &[PathBuf],
     peers: Option<&Peers>,
 ) -> Result<NodeKeys, KeysError> {
-    let seed = keys_of_seed(scenario.seed);
+    let seed = keys_from_seed(scenario.seed);
     let public: Vec<(NodeId, PublicKey)> = peers.and_then(Peers::keys).unwrap_or_default();
     if files.is_empty() {
         return if public.is_empty() {
             Ok(NodeKeys {
                 keys: seed,
-                names: Vec::new(),
+                fingerprints: Vec::new(),
             })
         } else {
-            Err(KeysError::Unchosen)
+            Err(KeysError::NoSecretKey)
         };
     }
     let cluster = peers.map_or("", Peers::cluster);
     let mut rings: BTreeMap<NodeId, Keyring> = BTreeMap::new();
-    let mut names = Vec::new();
+    let mut fingerprints = Vec::new();
     for file in files {
-        let secret = Secret::read(file).map_err(unfit)?;
+        let secret = SecretKey::read(file).map_err(invalid_file)?;
         let own = public.iter().find(|(_, key)| *key == secret.public());
         let Some((owner, _)) = own else {
-            return Err(unfit(format_args!(
+            return Err(invalid_file(format_args!(
                 "{}: the peers file has no node with this key ({})",
                 file.display(),
                 secret.fingerprint()
             )));
         };
-        let ring = secret.ring(cluster, *owner, &public);
-        rings.insert(*owner, ring.map_err(unfit)?);
-        names.push((*owner, secret.fingerprint()));
+        let ring = secret.derive_keyring(cluster, *owner, &public);
+        rings.insert(*owner, ring.map_err(invalid_file)?);
+        fingerprints.push((*owner, secret.fingerprint()));
     }
-    // Processes that live elsewhere have keys of their own there.
+    // Remote nodes load their own keys.
     let keys: Keys = Rc::new(move |node| rings.get(&node).cloned().unwrap_or_else(|| seed(node)));
-    Ok(NodeKeys { keys, names })
+    Ok(NodeKeys { keys, fingerprints })
 }
 
-/// The keys with which a recording is replayed: those that its header names, from `files`.
+/// Loads the keys for replaying a recording. `files` must contain every key that the header lists.
 ///
 /// # Errors
-/// If one of them is not among the files, or a file cannot be read.
-pub fn keys_of_recording(
+/// Fails if a listed key is missing or a file cannot be read.
+pub fn keys_for_recording(
     scenario: &Scenario,
     files: &[PathBuf],
     peers: Option<&Path>,
     header: &Header,
 ) -> Result<Keys, KeysError> {
     if header.keys.is_empty() {
-        return Ok(keys_of_seed(scenario.seed));
+        return Ok(keys_from_seed(scenario.seed));
     }
-    let peers = peers.map(Peers::read).transpose().map_err(unfit)?;
-    // Without files the list alone says nothing of secrets.
+    let peers = peers.map(Peers::read).transpose().map_err(invalid_file)?;
+    // Ignore the peers if there are no key files, so that the error names the missing key.
     let peers = peers.as_ref().filter(|_| !files.is_empty());
-    let NodeKeys { keys, names } = keys_of_files(scenario, files, peers)?;
-    match header.keys.iter().find(|wanted| !names.contains(wanted)) {
+    let NodeKeys { keys, fingerprints } = keys_from_files(scenario, files, peers)?;
+    match header
+        .keys
+        .iter()
+        .find(|wanted| !fingerprints.contains(wanted))
+    {
         Some((node, name)) => Err(KeysError::Missing(*node, name.clone())),
         None => Ok(keys),
     }

@@ -1,27 +1,27 @@
-//! The cluster of a scenario over real sockets: started, killed where it crashes, recorded, put together and judged.
+//! Runs a scenario's cluster over real sockets, injects crashes, and merges the recordings for checking.
 //!
-//! A [`RealRun`] has all nodes in one process, or a process for each: then a crash is a SIGKILL, and a recovery is a new process
-//! that finds its database. Whoever has a cluster on several hosts runs a [`Deployment`] on each, and gives their recordings to
-//! [`gather`].
+//! A [`RealRun`] runs either all nodes in one process or each node in its own process. With separate processes, a crash
+//! is a SIGKILL, and a recovery starts a new process that reopens the node's database. To run a cluster on several
+//! hosts, run a [`Deployment`] on each host and pass the recordings to [`gather`].
 //!
 //! The caller of [`RealRun::in_processes`] supplies the command that starts a child process. That
 //! program must call [`run_child`].
 
 #![forbid(unsafe_code)]
 
+mod child;
+mod control;
 mod deployment;
 mod keys;
-mod member;
 mod processes;
 mod recordings;
 mod run;
 mod supervisor;
-mod talk;
 
-pub use deployment::{Deployment, DeploymentOutcome, Start};
-pub use keys::{KeysError, NodeKeys, keys_of_files, keys_of_recording};
-pub use member::run_child;
+pub use child::run_child;
+pub use deployment::{Deployment, DeploymentOutcome, StartConditions};
+pub use keys::{KeysError, NodeKeys, keys_for_recording, keys_from_files};
 pub use processes::NODES_MAX;
-pub use recordings::{RecordingFile, gather, mixed, read_all};
-pub use run::{RealOutcome, RealRun, addresses, fresh_folder, group_of};
-pub use supervisor::{Stop, Supervisor};
+pub use recordings::{RecordingFile, consistency_error, merge_recordings, read_all};
+pub use run::{RealOutcome, RealRun, addresses, create_run_directory, multicast_group};
+pub use supervisor::{StopFlag, Supervisor};

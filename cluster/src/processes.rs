@@ -1,5 +1,5 @@
-//! Every node a process of its own: a crash is a SIGKILL in the middle of what it does, and a recovery is a new process
-//! that finds its database. Nobody knows how the whole stands but this parent, which hears from all of them.
+//! Runs each node in its own process. A crash is a SIGKILL, and a recovery starts a new process that reopens the node's
+//! database. Only the parent has a global view, which it builds from the children's status reports.
 //!
 //! Each child binds its own port and reports it, so no port is ever chosen before it is bound. A
 //! restarted node gets a new port. It starts only after every running node has acknowledged the new
@@ -14,45 +14,45 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
-use scenarios::run::{Panicked, keys_of_seed};
+use scenarios::run::{Panicked, keys_from_seed};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::Moment;
 use udp::clock::Clock;
-use udp::counts::Counts;
-use udp::drive::Failure;
+use udp::counts::LoopStats;
+use udp::event_loop::LoopError;
 
-use crate::recordings::{gather, read_all};
+use crate::control::{ChildConfig, FromNode, ToNode, read_message, write_message};
+use crate::recordings::{merge_recordings, read_all};
 use crate::run::{RealOutcome, RealRun};
-use crate::talk::{ChildConfig, FromNode, ToNode, hear, say};
 
-/// No run starts more processes.
+/// Maximum number of node processes in a run.
 pub const NODES_MAX: u32 = 200;
-/// How long the nodes have between the word and time zero.
-const LEAD: Duration = Duration::from_millis(30);
-/// How often the parent looks around.
-const LOOK: Duration = Duration::from_millis(10);
-/// Who has heard nothing for so long takes what is missing for lost.
+/// Delay between the start message and time zero.
+const START_DELAY: Duration = Duration::from_millis(30);
+/// The parent's polling interval.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// Idle time in nanoseconds after which undelivered messages are considered lost.
 const GRACE_NS: u64 = 250_000_000;
-/// After the end a process has so long to leave.
-const LEAVE: Duration = Duration::from_secs(10);
+/// Time that a process has to exit after the run ends.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// One node.
-struct Node {
+/// The parent's state for one node.
+struct ChildNode {
     id: NodeId,
     process: Child,
-    told: ChildStdin,
-    /// Which of its lives this is: what an earlier one said late does not count.
-    life: u32,
+    stdin: ChildStdin,
+    /// The current incarnation. Late messages from earlier incarnations are ignored.
+    incarnation: u32,
     state: State,
-    /// Copies sent and come, in all its lives.
-    before: (u64, u64),
-    now: (u64, u64),
-    quiet: bool,
-    last: u64,
-    /// When it last said how it is.
-    heard: u64,
-    spent: BTreeSet<u32>,
-    counts: Option<Counts>,
+    /// Message copies sent and received by earlier incarnations. The next field counts those of the current one.
+    earlier_counts: (u64, u64),
+    current_counts: (u64, u64),
+    is_idle: bool,
+    last_event_at: u64,
+    /// Time of the latest status report, in nanoseconds.
+    last_report_at: u64,
+    fired_faults: BTreeSet<u32>,
+    counts: Option<LoopStats>,
     /// Latest version of the address table that the node has acknowledged.
     acked_version: u64,
 }
@@ -61,30 +61,31 @@ struct Node {
 enum State {
     Starting,
     Up,
-    /// Down; it returns at this time, perhaps with an empty disk.
+    /// Crashed. If the node will restart, holds the restart time and whether its disk is lost.
     Down(Option<(u64, bool)>),
-    /// Its next life was started, perhaps with an empty disk, and has not said that it is ready.
-    Returning(bool),
+    /// The next incarnation has been spawned but is not ready yet. Holds whether its disk is lost.
+    Restarting(bool),
     /// Restarted and bound; waiting until the running nodes acknowledge this address table version.
     Announced {
         version: u64,
         disk_lost: bool,
     },
-    Over,
+    Finished,
 }
 
 impl RealRun<'_> {
-    /// Runs each node in a process of its own. `command` starts one, which calls [`run_child`](crate::run_child). A crash is a SIGKILL, a recovery
-    /// another process with the same database. In the end their recordings are put together.
+    /// Runs each node in its own process and merges the recordings at the end. `command` builds the command for a child
+    /// process, which must call [`run_child`](crate::run_child). A crash is a SIGKILL, and a recovery starts a new
+    /// process with the same database.
     ///
     /// # Errors
-    /// If a process cannot be started, or ends unasked.
+    /// Fails if a process cannot be started or exits unexpectedly.
     pub fn in_processes(
         &self,
         command: &dyn Fn() -> io::Result<Command>,
-    ) -> Result<RealOutcome, Failure> {
-        let (said, hearing) = channel();
-        let mut cluster = Cluster {
+    ) -> Result<RealOutcome, LoopError> {
+        let (sender, receiver) = channel();
+        let mut cluster = Coordinator {
             real: self,
             command,
             // A random name separates concurrent runs.
@@ -93,13 +94,13 @@ impl RealRun<'_> {
             version: 0,
             is_draining: false,
             nodes: Vec::new(),
-            said,
-            hearing,
+            sender,
+            receiver,
             clock: Clock::start(),
             panic: None,
         };
-        let done = cluster.live();
-        // Whatever happened, nobody is left behind.
+        let done = cluster.run();
+        // Kill and reap all children, even if the run failed.
         for node in &mut cluster.nodes {
             let _ = node.process.kill();
             let _ = node.process.wait();
@@ -107,10 +108,10 @@ impl RealRun<'_> {
         done?;
         let counts = cluster.nodes.iter().filter_map(|node| node.counts.clone());
         let counts = counts.collect();
-        let (recordings, _) = read_all(self.folder)?;
-        let keys = keys_of_seed(self.scenario.seed);
-        let outcome = gather(self.scenario, &recordings, &keys)
-            .map_err(|different| Failure::Io(io::Error::other(different)))?;
+        let (recordings, _) = read_all(self.directory)?;
+        let keys = keys_from_seed(self.scenario.seed);
+        let outcome = merge_recordings(self.scenario, &recordings, &keys)
+            .map_err(|divergence| LoopError::Io(io::Error::other(divergence)))?;
         let at = Moment {
             at: outcome.at,
             event: outcome.events,
@@ -124,7 +125,7 @@ impl RealRun<'_> {
     }
 }
 
-struct Cluster<'a> {
+struct Coordinator<'a> {
     real: &'a RealRun<'a>,
     command: &'a dyn Fn() -> io::Result<Command>,
     name: String,
@@ -133,96 +134,97 @@ struct Cluster<'a> {
     version: u64,
     /// Whether a graceful shutdown has started.
     is_draining: bool,
-    nodes: Vec<Node>,
-    said: Sender<(NodeId, u32, FromNode)>,
-    hearing: Receiver<(NodeId, u32, FromNode)>,
+    nodes: Vec<ChildNode>,
+    sender: Sender<(NodeId, u32, FromNode)>,
+    receiver: Receiver<(NodeId, u32, FromNode)>,
     clock: Clock,
-    /// What a protocol said when it panicked.
+    /// The panic message, if a protocol panicked.
     panic: Option<String>,
 }
 
-impl Cluster<'_> {
-    fn live(&mut self) -> Result<(), Failure> {
+impl Coordinator<'_> {
+    fn run(&mut self) -> Result<(), LoopError> {
         for id in (0..self.real.scenario.nodes).map(NodeId) {
-            let (process, told) = self.spawn(id, 0)?;
-            self.nodes.push(Node {
+            let (process, stdin) = self.spawn(id, 0)?;
+            self.nodes.push(ChildNode {
                 id,
                 process,
-                told,
-                life: 0,
+                stdin,
+                incarnation: 0,
                 state: State::Starting,
-                before: (0, 0),
-                now: (0, 0),
-                quiet: false,
-                last: 0,
-                heard: 0,
-                spent: BTreeSet::new(),
+                earlier_counts: (0, 0),
+                current_counts: (0, 0),
+                is_idle: false,
+                last_event_at: 0,
+                last_report_at: 0,
+                fired_faults: BTreeSet::new(),
                 counts: None,
                 acked_version: 0,
             });
         }
-        self.all_ready()?;
-        self.clock = Clock::starting_in(LEAD);
-        for place in 0..self.nodes.len() {
-            self.begin(place, 0, false)?;
+        self.wait_until_ready()?;
+        self.clock = Clock::starting_in(START_DELAY);
+        for index in 0..self.nodes.len() {
+            self.begin(index, 0, false)?;
         }
         let mut ended = false;
         loop {
-            match self.hearing.recv_timeout(LOOK) {
-                Ok((id, life, says)) => self.hear(id, life, says)?,
+            match self.receiver.recv_timeout(POLL_INTERVAL) {
+                Ok((id, incarnation, message)) => self.handle_message(id, incarnation, message)?,
                 Err(RecvTimeoutError::Timeout) => (),
                 Err(RecvTimeoutError::Disconnected) => return Ok(()),
             }
-            self.bring_back()?;
+            self.restart_due_nodes()?;
             self.begin_announced()?;
             if self
                 .nodes
                 .iter()
-                .all(|node| matches!(node.state, State::Over | State::Down(None)))
+                .all(|node| matches!(node.state, State::Finished | State::Down(None)))
             {
                 return Ok(());
             }
             let quiet_since = self.quiet_since();
-            let asked = self.real.stop.load(Ordering::Relaxed);
-            if asked && !self.is_draining {
+            let stop_requested = self.real.stop.load(Ordering::Relaxed);
+            if stop_requested && !self.is_draining {
                 self.is_draining = true;
                 for node in self.nodes.iter_mut().filter(|node| node.state == State::Up) {
-                    let _ = say(&mut node.told, &ToNode::Drain);
+                    let _ = write_message(&mut node.stdin, &ToNode::Drain);
                 }
             }
             if quiet_since.is_some() && !ended {
                 ended = true;
                 for node in self.nodes.iter_mut().filter(|node| node.state == State::Up) {
-                    // Who has just ended by itself does not listen any more.
-                    let _ = say(&mut node.told, &ToNode::End { quiet_since });
+                    // The write fails if the node has just exited on its own.
+                    let _ = write_message(&mut node.stdin, &ToNode::End { quiet_since });
                 }
             }
             if ended
                 && self.clock.now().as_nanos()
-                    > self.last() + u64::try_from(LEAVE.as_nanos()).unwrap_or(u64::MAX)
+                    > self.last_event_at()
+                        + u64::try_from(EXIT_TIMEOUT.as_nanos()).unwrap_or(u64::MAX)
             {
-                return Err(io::Error::other("a node did not end when it was told to").into());
+                return Err(io::Error::other("a node did not exit after the stop request").into());
             }
         }
     }
 
-    fn last(&self) -> u64 {
+    fn last_event_at(&self) -> u64 {
         self.nodes
             .iter()
-            .map(|node| node.last)
+            .map(|node| node.last_event_at)
             .max()
             .unwrap_or_default()
     }
 
-    /// Starts the process of a node. It waits for the word.
-    fn spawn(&self, id: NodeId, life: u32) -> Result<(Child, ChildStdin), Failure> {
+    /// Spawns the process of a node. The process then waits for the start message.
+    fn spawn(&self, id: NodeId, incarnation: u32) -> Result<(Child, ChildStdin), LoopError> {
         let mut command = (self.command)()?;
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut process = command.spawn()?;
-        let mut told = process.stdin.take().expect("it is piped");
+        let mut stdin = process.stdin.take().expect("stdin is piped");
         let config = ChildConfig {
             id,
-            is_fresh: life == 0,
+            is_fresh: incarnation == 0,
             cluster: self.name.clone(),
             addresses: self.real.addresses.clone(),
             group: self.real.group,
@@ -230,44 +232,44 @@ impl Cluster<'_> {
             drain: self.real.drain,
         };
         // If the child has already exited, the thread below reports that.
-        let _ = say(&mut told, &config);
-        let mut heard = BufReader::new(process.stdout.take().expect("it is piped"));
-        let said = self.said.clone();
+        let _ = write_message(&mut stdin, &config);
+        let mut heard = BufReader::new(process.stdout.take().expect("stdout is piped"));
+        let sender = self.sender.clone();
         thread::spawn(move || {
-            while let Ok(Some(says)) = hear(&mut heard) {
-                if said.send((id, life, says)).is_err() {
+            while let Ok(Some(message)) = read_message(&mut heard) {
+                if sender.send((id, incarnation, message)).is_err() {
                     return;
                 }
             }
-            // Whoever cannot say more is gone. Nobody may be listening any more either.
-            let _ = said.send((id, life, FromNode::Gone));
+            // The child closed its output or sent an invalid message. The parent may already have stopped receiving.
+            let _ = sender.send((id, incarnation, FromNode::Gone));
         });
-        Ok((process, told))
+        Ok((process, stdin))
     }
 
-    fn all_ready(&mut self) -> Result<(), Failure> {
+    fn wait_until_ready(&mut self) -> Result<(), LoopError> {
         let mut waiting = self.nodes.len();
         while waiting > 0 {
-            match self.hearing.recv_timeout(Duration::from_secs(20)) {
+            match self.receiver.recv_timeout(Duration::from_secs(20)) {
                 Ok((id, _, FromNode::Ready(address))) => {
                     self.addresses[id.index()] = address;
                     waiting -= 1;
                 }
-                Ok((id, life, says)) => self.hear(id, life, says)?,
+                Ok((id, incarnation, message)) => self.handle_message(id, incarnation, message)?,
                 Err(_) => return Err(io::Error::other("a node did not start in time").into()),
             }
         }
         Ok(())
     }
 
-    fn begin(&mut self, place: usize, since: u64, disk_lost: bool) -> Result<(), Failure> {
+    fn begin(&mut self, index: usize, since: u64, disk_lost: bool) -> Result<(), LoopError> {
         let epoch = self.clock.epoch();
-        let node = &mut self.nodes[place];
+        let node = &mut self.nodes[index];
         node.state = State::Up;
         node.acked_version = self.version;
-        let spent = node.spent.clone();
-        say(
-            &mut node.told,
+        let spent = node.fired_faults.clone();
+        write_message(
+            &mut node.stdin,
             &ToNode::Begin {
                 epoch,
                 since,
@@ -277,7 +279,7 @@ impl Cluster<'_> {
             },
         )?;
         if self.is_draining {
-            let _ = say(&mut node.told, &ToNode::Drain);
+            let _ = write_message(&mut node.stdin, &ToNode::Drain);
         }
         Ok(())
     }
@@ -292,12 +294,12 @@ impl Cluster<'_> {
         };
         for node in self.nodes.iter_mut().filter(|node| node.state == State::Up) {
             // A node that has just exited leaves the `Up` state and need not acknowledge.
-            let _ = say(&mut node.told, &table);
+            let _ = write_message(&mut node.stdin, &table);
         }
     }
 
     /// Starts each restarted node whose address all running nodes have acknowledged.
-    fn begin_announced(&mut self) -> Result<(), Failure> {
+    fn begin_announced(&mut self) -> Result<(), LoopError> {
         for index in 0..self.nodes.len() {
             let State::Announced { version, disk_lost } = self.nodes[index].state else {
                 continue;
@@ -310,14 +312,19 @@ impl Cluster<'_> {
         Ok(())
     }
 
-    fn hear(&mut self, id: NodeId, life: u32, says: FromNode) -> Result<(), Failure> {
+    fn handle_message(
+        &mut self,
+        id: NodeId,
+        incarnation: u32,
+        message: FromNode,
+    ) -> Result<(), LoopError> {
         let node = &mut self.nodes[id.index()];
-        if life != node.life {
+        if incarnation != node.incarnation {
             return Ok(());
         }
-        match says {
+        match message {
             FromNode::Ready(address) => {
-                if let State::Returning(disk_lost) = node.state {
+                if let State::Restarting(disk_lost) = node.state {
                     self.announce(id, address);
                     let version = self.version;
                     self.nodes[id.index()].state = State::Announced { version, disk_lost };
@@ -331,31 +338,34 @@ impl Cluster<'_> {
                 last,
                 now,
             } => {
-                node.heard = now;
-                node.quiet = quiet;
-                node.now = (sent, came);
-                node.last = last;
+                node.last_report_at = now;
+                node.is_idle = quiet;
+                node.current_counts = (sent, came);
+                node.last_event_at = last;
             }
             FromNode::Crash {
                 fault,
                 returns,
                 disk_lost,
             } => {
-                node.spent.insert(fault);
+                node.fired_faults.insert(fault);
                 node.state = State::Down(returns.map(|at| (at, disk_lost)));
-                node.before = (node.before.0 + node.now.0, node.before.1 + node.now.1);
-                node.now = (0, 0);
-                node.last = self.clock.now().as_nanos();
-                // It has killed itself by now; the kernel keeps it until somebody asks.
+                node.earlier_counts = (
+                    node.earlier_counts.0 + node.current_counts.0,
+                    node.earlier_counts.1 + node.current_counts.1,
+                );
+                node.current_counts = (0, 0);
+                node.last_event_at = self.clock.now().as_nanos();
+                // The child kills itself after this message. Reap it, so that it does not remain a zombie.
                 node.process.wait()?;
             }
             FromNode::Over { counts, panic } => {
                 self.panic = self.panic.take().or(panic);
-                node.state = State::Over;
+                node.state = State::Finished;
                 node.counts = Some(*counts);
                 node.process.wait()?;
             }
-            FromNode::Gone if matches!(node.state, State::Down(_) | State::Over) => (),
+            FromNode::Gone if matches!(node.state, State::Down(_) | State::Finished) => (),
             FromNode::Gone => {
                 return Err(io::Error::other(format!("{id} exited unexpectedly")).into());
             }
@@ -366,26 +376,26 @@ impl Cluster<'_> {
         Ok(())
     }
 
-    /// Starts the next life of whoever is to return by now.
-    fn bring_back(&mut self) -> Result<(), Failure> {
+    /// Spawns the next incarnation of each node whose restart is due.
+    fn restart_due_nodes(&mut self) -> Result<(), LoopError> {
         let now = self.clock.now().as_nanos();
-        for place in 0..self.nodes.len() {
-            let node = &self.nodes[place];
-            let (id, life) = (node.id, node.life + 1);
+        for index in 0..self.nodes.len() {
+            let node = &self.nodes[index];
+            let (id, incarnation) = (node.id, node.incarnation + 1);
             if let State::Down(Some((at, disk_lost))) = node.state
                 && at <= now
             {
-                let (process, told) = self.spawn(id, life)?;
-                let node = &mut self.nodes[place];
-                (node.process, node.told, node.life) = (process, told, life);
-                node.quiet = false;
-                node.state = State::Returning(disk_lost);
+                let (process, stdin) = self.spawn(id, incarnation)?;
+                let node = &mut self.nodes[index];
+                (node.process, node.stdin, node.incarnation) = (process, stdin, incarnation);
+                node.is_idle = false;
+                node.state = State::Restarting(disk_lost);
             }
         }
         Ok(())
     }
 
-    /// Since when all is quiet everywhere, if it is.
+    /// Returns the time at which the whole cluster became idle, or `None` if it is still active.
     fn quiet_since(&self) -> Option<u64> {
         let alive = self
             .nodes
@@ -393,20 +403,20 @@ impl Cluster<'_> {
             .filter(|node| node.state != State::Down(None));
         if !alive
             .clone()
-            .all(|node| node.state == State::Over || node.state == State::Up && node.quiet)
+            .all(|node| node.state == State::Finished || node.state == State::Up && node.is_idle)
         {
             return None;
         }
-        let last = self.last();
-        let sum = |of: fn(&Node) -> u64| self.nodes.iter().map(of).sum::<u64>();
-        let sent = sum(|node| node.before.0 + node.now.0);
-        let came = sum(|node| node.before.1 + node.now.1);
-        // Only what was said after the last event counts: a node that is stopped has nothing to say, and is waited for.
+        let last = self.last_event_at();
+        let sum = |of: fn(&ChildNode) -> u64| self.nodes.iter().map(of).sum::<u64>();
+        let sent = sum(|node| node.earlier_counts.0 + node.current_counts.0);
+        let came = sum(|node| node.earlier_counts.1 + node.current_counts.1);
+        // Only reports sent after the last event count. A paused node sends no reports, so the parent waits for it.
         let up = self.nodes.iter().filter(|node| node.state == State::Up);
-        let heard = up.map(|node| node.heard).min();
+        let heard = up.map(|node| node.last_report_at).min();
         let heard = heard.unwrap_or_else(|| self.clock.now().as_nanos());
         let waited = heard.saturating_sub(last);
-        let settled = waited > 5 * u64::try_from(LOOK.as_nanos()).unwrap_or(u64::MAX);
+        let settled = waited > 5 * u64::try_from(POLL_INTERVAL.as_nanos()).unwrap_or(u64::MAX);
         (settled && sent == came || waited > GRACE_NS).then_some(last)
     }
 }

@@ -1,32 +1,29 @@
-//! Recordings, read and replayed: what a real run did, step by step, in the simulator.
+//! Loads the recordings of a real run and replays them in the simulator.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use scenarios::folder;
 use scenarios::format::{Overrides, Scenario, Sources, read};
 use scenarios::registry::Registry;
-use scenarios::run::{Keys, PartRun, Seen, SeenFact, Witnessed};
+use scenarios::run::{EncodedObservation, Keys, PartRun, RecordedObservation, SharedHistory};
+use scenarios::run_directory;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::Moment;
 use sim_core::kernel::time::SimTime;
-use sim_core::sim::{Ended, Outcome, Output};
+use sim_core::sim::{Output, SimOutcome, StopReason};
 use sim_core::trace::MODEL_VERSION;
-use udp::recording::{self, Entry, Recorded, Replayed};
+use udp::recording::{self, Entry, ParsedRecording, ReplayResult};
 
-/// How the files of recordings end.
-const ENDING: &str = "recording";
+/// File extension of recordings.
+const EXTENSION: &str = "recording";
 
-/// The recordings that `path` names: itself, or those of a run folder, in the order of their names.
+/// Returns `path` if it is a file, or the recordings in that run directory, sorted by name.
 fn find(path: &Path) -> io::Result<Vec<PathBuf>> {
-    let at = |error| folder::at(path, &error);
+    let at = |error| run_directory::at(path, &error);
     if !path.exists() {
-        let text = format!(
-            "{}: there is no such run folder or recording",
-            path.display()
-        );
+        let text = format!("{}: no such run directory or recording", path.display());
         return Err(io::Error::new(io::ErrorKind::NotFound, text));
     }
     if !path.is_dir() {
@@ -36,12 +33,15 @@ fn find(path: &Path) -> io::Result<Vec<PathBuf>> {
     let entries: io::Result<Vec<_>> = fs::read_dir(path).map_err(at)?.collect();
     let paths = entries.map_err(at)?.into_iter().map(|entry| entry.path());
     let mut found: Vec<PathBuf> = paths
-        .filter(|path| path.extension().is_some_and(|ending| ending == ENDING))
+        .filter(|path| {
+            path.extension()
+                .is_some_and(|extension| extension == EXTENSION)
+        })
         .collect();
     found.sort();
     if found.is_empty() {
         let text = format!(
-            "{}: there is no recording of a real run in it (what `udp collect` makes has none: the nodes' folders do)",
+            "{}: no recording of a real run found (recordings are in the nodes' directories, not in the output of `udp collect`)",
             path.display()
         );
         return Err(io::Error::new(io::ErrorKind::NotFound, text));
@@ -49,18 +49,20 @@ fn find(path: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(found)
 }
 
-/// The recordings that `path` names, read, and notes about those of a folder in which nothing is.
+/// Reads the recording at `path`, or all recordings in that directory. Also returns a note for each empty recording
+/// that was skipped.
 ///
 /// # Errors
-/// [`io::ErrorKind::NotFound`] if there is none; else if one cannot be read, or is of another version of Stormglass.
+/// Returns [`io::ErrorKind::NotFound`] if there is no recording. Also fails if a recording is unreadable or comes from
+/// another version of Stormglass.
 pub fn read_all(path: &Path) -> io::Result<(Vec<RecordingFile>, Vec<String>)> {
     let (mut recordings, mut notes) = (Vec::new(), Vec::new());
     for file in find(path)? {
         match RecordingFile::read(file) {
             Ok(recording) => recordings.push(recording),
-            // Its process was killed before it did anything.
+            // The process was killed before it did anything.
             Err(error) if path.is_dir() && error.kind() == io::ErrorKind::UnexpectedEof => {
-                notes.push(format!("{error}; it is left out"));
+                notes.push(format!("{error}; skipping it"));
             }
             Err(error) => return Err(error),
         }
@@ -74,12 +76,12 @@ pub fn read_all(path: &Path) -> io::Result<(Vec<RecordingFile>, Vec<String>)> {
     Ok((recordings, notes))
 }
 
-/// A recording and where it was.
+/// A parsed recording and its path.
 pub struct RecordingFile {
-    /// Where it was.
+    /// Path of the file.
     pub path: PathBuf,
-    /// What it says.
-    pub recorded: Recorded,
+    /// The parsed contents.
+    pub recorded: ParsedRecording,
 }
 
 impl RecordingFile {
@@ -96,10 +98,10 @@ impl RecordingFile {
         Ok(RecordingFile { path, recorded })
     }
 
-    /// The scenario that was run.
+    /// Parses the recorded scenario.
     ///
     /// # Errors
-    /// If `registry` lacks its protocol.
+    /// Fails if `registry` does not contain the scenario's protocol.
     pub fn scenario(&self, sources: &mut Sources, registry: &Registry) -> io::Result<Scenario> {
         let header = &self.recorded.header;
         // A recording from a bundle is untrusted, so its files are looked up in the bundle.
@@ -112,46 +114,55 @@ impl RecordingFile {
         } else {
             Path::new(&header.file)
         };
-        let place = beside.with_file_name("recorded.ron");
-        let source = sources.add(place.display().to_string(), header.scenario.as_str());
+        let scenario_path = beside.with_file_name("recorded.ron");
+        let source = sources.add(
+            scenario_path.display().to_string(),
+            header.scenario.as_str(),
+        );
         let reading = read(sources, source, &Overrides::default(), registry.entries());
         reading.scenario.ok_or_else(|| {
             let text = format!(
-                "{}: the scenario in it cannot be read here (was it made by another program?)",
+                "{}: cannot load the recorded scenario (was it recorded by a different program?)",
                 self.path.display()
             );
             io::Error::new(io::ErrorKind::InvalidData, text)
         })
     }
 
-    /// Feeds it to the same protocol. A witness is shown what properties see.
-    pub fn replay(&self, scenario: &Scenario, keys: Keys, witness: Option<Witnessed>) -> Replayed {
+    /// Replays the recording against the same protocol. If a history is given, it collects the observations that
+    /// properties receive.
+    pub fn replay(
+        &self,
+        scenario: &Scenario,
+        keys: Keys,
+        history: Option<SharedHistory>,
+    ) -> ReplayResult {
         let part = self.recorded.header.part.clone();
-        let mut engine = scenarios::run::live(scenario, part, keys, witness);
+        let mut engine = scenarios::run::real_time_engine(scenario, part, keys, history);
         recording::replay(&self.recorded, engine.as_mut())
     }
 
-    /// How the run ended here, as far as it is recorded.
-    fn end(&self) -> Option<End> {
+    /// Returns the recorded end of the run, if any.
+    fn end(&self) -> Option<RecordedEnd> {
         match self.recorded.entries.last() {
             Some(Entry::Ended(ended, quiet)) => Some((*ended, *quiet)),
             _ => None,
         }
     }
 
-    /// How often something was said in it.
-    fn said(&self) -> usize {
+    /// Returns the number of recorded indications.
+    fn indication_count(&self) -> usize {
         let outputs = self.recorded.entries.iter().map(|entry| match entry {
             Entry::Did(outputs) => outputs.as_slice(),
             _ => &[],
         });
-        let said = outputs
+        let indications = outputs
             .flatten()
             .filter(|output| matches!(output, Output::Said(..)));
-        said.count()
+        indications.count()
     }
 
-    /// Who is known to have crashed in it.
+    /// Returns the nodes that are recorded as crashed and not restarted.
     fn crashed(&self) -> BTreeSet<NodeId> {
         let mut down = BTreeSet::new();
         for entry in &self.recorded.entries {
@@ -168,13 +179,13 @@ impl RecordingFile {
     }
 }
 
-/// How a run ended: why, and since when all was quiet, if it was.
-type End = (Ended, Option<SimTime>);
+/// The stop reason of a run and the time at which it became idle, if it did.
+type RecordedEnd = (StopReason, Option<SimTime>);
 
-/// What is wrong with these recordings as those of one run, if something is.
+/// Returns an error message unless the recordings form exactly one complete run.
 #[must_use]
-pub fn mixed(scenario: &Scenario, recordings: &[RecordingFile]) -> Option<String> {
-    let mut lives: BTreeMap<(&BTreeSet<NodeId>, u64), &Path> = BTreeMap::new();
+pub fn consistency_error(scenario: &Scenario, recordings: &[RecordingFile]) -> Option<String> {
+    let mut incarnations: BTreeMap<(&BTreeSet<NodeId>, u64), &Path> = BTreeMap::new();
     let mut missing: BTreeSet<NodeId> = (0..scenario.nodes).map(NodeId).collect();
     for recording in recordings {
         let part = &recording.recorded.header.part;
@@ -184,9 +195,9 @@ pub fn mixed(scenario: &Scenario, recordings: &[RecordingFile]) -> Option<String
                 recording.path.display()
             ));
         }
-        if let Some(other) = lives.insert((&part.here, part.base), &recording.path) {
+        if let Some(other) = incarnations.insert((&part.here, part.base), &recording.path) {
             return Some(format!(
-                "{} and {} are of the same life of the same node: one run is judged at a time",
+                "{} and {} record the same incarnation of the same node: only one run can be checked at a time",
                 other.display(),
                 recording.path.display()
             ));
@@ -195,45 +206,45 @@ pub fn mixed(scenario: &Scenario, recordings: &[RecordingFile]) -> Option<String
     }
     let first = missing.first()?;
     Some(format!(
-        "the recording of {first} is missing ({} of {} nodes are): a run is judged whole",
+        "the recording of {first} is missing ({} of {} nodes have none): checking a run requires the recordings of all nodes",
         missing.len(),
         scenario.nodes
     ))
 }
 
-/// Replays all recordings of a run and puts them together. `keys` are those with which the nodes lived.
+/// Replays all recordings of a run and merges the results. `keys` must be the keys that the nodes used.
 ///
 /// # Errors
-/// The first output that was different this time, with its file.
-pub fn gather(
+/// Returns the first divergence, with the path of its recording.
+pub fn merge_recordings(
     scenario: &Scenario,
     recordings: &[RecordingFile],
     keys: &Keys,
-) -> Result<Outcome, String> {
+) -> Result<SimOutcome, String> {
     let mut parts = Vec::new();
-    // Of a process that was killed the last life says how it ended.
-    let mut ends: BTreeMap<&BTreeSet<NodeId>, (SimTime, Option<End>)> = BTreeMap::new();
+    // If a process was restarted, its last incarnation determines how it ended.
+    let mut ends: BTreeMap<&BTreeSet<NodeId>, (SimTime, Option<RecordedEnd>)> = BTreeMap::new();
     for recording in recordings {
-        let witness = Witnessed::default();
-        let replayed = recording.replay(scenario, keys.clone(), Some(witness.clone()));
-        if let Some(different) = replayed.different {
-            return Err(format!("{}: {different}", recording.path.display()));
+        let history = SharedHistory::default();
+        let replayed = recording.replay(scenario, keys.clone(), Some(history.clone()));
+        if let Some(divergence) = replayed.divergence {
+            return Err(format!("{}: {divergence}", recording.path.display()));
         }
-        let mut seen = witness.take();
+        let mut observations = history.take();
         let part = &recording.recorded.header.part;
         if recording.end().is_none() {
-            // The last turn may have been cut short: what it would have said nobody has heard.
-            forget_unsaid(&mut seen, recording.said());
-            // It was killed: whoever lived here crashed, whether a fault of the scenario did it or somebody else.
+            // The last loop iteration may be incomplete, and its unrecorded indications were never delivered.
+            truncate_unrecorded(&mut observations, recording.indication_count());
+            // The process was killed, by an injected fault or externally, so all of its nodes crashed.
             let moment = Moment {
                 at: replayed.outcome.at,
                 event: part.base + replayed.outcome.events,
             };
             let known = recording.crashed();
             let crashed = part.here.iter().filter(|node| !known.contains(node));
-            seen.extend(crashed.map(|node| Seen {
+            observations.extend(crashed.map(|node| RecordedObservation {
                 moment,
-                fact: SeenFact::Crashed(*node),
+                fact: EncodedObservation::Crashed(*node),
             }));
         }
         let end = ends.entry(&part.here).or_insert((part.since, None));
@@ -242,35 +253,35 @@ pub fn gather(
         }
         parts.push(PartRun {
             outcome: replayed.outcome,
-            seen,
+            observations,
         });
     }
-    let ends: Vec<Option<End>> = ends.into_values().map(|(_, end)| end).collect();
-    let (ended, quiet_since) = together(&ends);
+    let ends: Vec<Option<RecordedEnd>> = ends.into_values().map(|(_, end)| end).collect();
+    let (ended, quiet_since) = combine_ends(&ends);
     let whole = scenario.nodes as usize == recordings[0].recorded.header.part.here.len();
     Ok(match <[PartRun; 1]>::try_from(parts) {
         Ok([only]) if whole => only.outcome,
-        Ok([only]) => scenarios::run::join(scenario, vec![only], ended, quiet_since),
-        Err(parts) => scenarios::run::join(scenario, parts, ended, quiet_since),
+        Ok([only]) => scenarios::run::merge_parts(scenario, vec![only], ended, quiet_since),
+        Err(parts) => scenarios::run::merge_parts(scenario, parts, ended, quiet_since),
     })
 }
 
-/// Leaves as much of what was seen as comes before anything that was not said.
-fn forget_unsaid(seen: &mut Vec<Seen>, said: usize) {
+/// Truncates the observations at the first indication that was not recorded.
+fn truncate_unrecorded(seen: &mut Vec<RecordedObservation>, indications: usize) {
     let mut indicated = seen
         .iter()
         .enumerate()
-        .filter(|(_, seen)| matches!(seen.fact, SeenFact::Indicated(..)));
-    if let Some((first, _)) = indicated.nth(said) {
+        .filter(|(_, seen)| matches!(seen.fact, EncodedObservation::Indicated(..)));
+    if let Some((first, _)) = indicated.nth(indications) {
         seen.truncate(first);
     }
 }
 
-/// How a run ended as a whole. A process that stays down has nothing more to say.
-fn together(ends: &[Option<End>]) -> End {
-    let known: Vec<End> = ends.iter().flatten().copied().collect();
-    let any = |wanted: Ended| known.iter().any(|(ended, _)| *ended == wanted);
-    for worst in [Ended::Panicked, Ended::Memory, Ended::Events] {
+/// Combines the ends of all processes into the end of the run. Processes that stayed down are ignored.
+fn combine_ends(ends: &[Option<RecordedEnd>]) -> RecordedEnd {
+    let known: Vec<RecordedEnd> = ends.iter().flatten().copied().collect();
+    let any = |wanted: StopReason| known.iter().any(|(ended, _)| *ended == wanted);
+    for worst in [StopReason::Panicked, StopReason::Memory, StopReason::Events] {
         if any(worst) {
             return (worst, None);
         }
@@ -280,10 +291,14 @@ fn together(ends: &[Option<End>]) -> End {
         .map(|(_, quiet)| *quiet)
         .collect::<Option<Vec<_>>>();
     let quiet = quiet.and_then(|quiet| quiet.into_iter().max());
-    let ended = if !known.is_empty() && known.iter().all(|(ended, _)| *ended == Ended::Quiescent) {
-        Ended::Quiescent
+    let ended = if !known.is_empty()
+        && known
+            .iter()
+            .all(|(ended, _)| *ended == StopReason::Quiescent)
+    {
+        StopReason::Quiescent
     } else {
-        Ended::Time
+        StopReason::Time
     };
     (ended, quiet)
 }

@@ -1,78 +1,79 @@
-//! One run of a scenario on real sockets of this host.
+//! A run of a scenario over real sockets on this host.
 
 use std::fs;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use scenarios::folder::at;
 use scenarios::format::Scenario;
 use scenarios::overlay::Shape;
-use scenarios::run::{Panicked, keys_of_seed};
+use scenarios::run::{Panicked, keys_from_seed};
+use scenarios::run_directory::at;
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::Span;
-use sim_core::sim::Outcome;
-use udp::counts::Counts;
-use udp::drive::Failure;
-use udp::store::Opening;
+use sim_core::kernel::time::SimDuration;
+use sim_core::sim::SimOutcome;
+use udp::counts::LoopStats;
+use udp::event_loop::LoopError;
+use udp::store::OpenMode;
 
-use crate::deployment::{Deployment, Start};
-use crate::supervisor::{Stop, Supervisor};
+use crate::deployment::{Deployment, StartConditions};
+use crate::supervisor::{StopFlag, Supervisor};
 
-/// A run that is about to begin: all nodes in this process, or [a process for each](RealRun::in_processes).
+/// The configuration of a run over real sockets, with all nodes in this process or [one process per
+/// node](RealRun::in_processes).
 pub struct RealRun<'a> {
-    /// What is run.
+    /// The scenario to run.
     pub scenario: &'a Scenario,
-    /// Where it was read.
+    /// Path of the scenario file.
     pub file: &'a str,
-    /// The run folder: recordings, databases and metrics go there.
-    pub folder: &'a Path,
-    /// Where each node listens; see [`addresses`].
+    /// The run directory, which holds recordings, databases and metrics.
+    pub directory: &'a Path,
+    /// The address on which each node listens; see [`addresses`].
     pub addresses: Vec<SocketAddr>,
-    /// Where a group send goes as one datagram; see [`group_of`].
+    /// The multicast group, if any; see [`multicast_group`].
     pub group: Option<SocketAddr>,
-    /// The network of the scenario is left out.
+    /// Whether to skip the scenario's network model.
     pub own_network: bool,
-    /// How long the run goes on after a `stop`, at most.
-    pub drain: Span,
-    /// The run is to come to its end.
-    pub stop: &'a Stop,
+    /// Maximum duration of a graceful shutdown.
+    pub drain: SimDuration,
+    /// The flag that requests a graceful shutdown.
+    pub stop: &'a StopFlag,
 }
 
-/// What came of a real run: `scenarios::run::conclude` judges it.
+/// The result of a real run, which `scenarios::run::report_results` checks.
 pub struct RealOutcome {
-    /// As of a simulation.
-    pub outcome: Outcome,
-    /// A protocol that panicked.
+    /// The outcome, in the same form as for a simulation.
+    pub outcome: SimOutcome,
+    /// The protocol's panic, if any.
     pub panicked: Option<Panicked>,
-    /// What the sockets counted, for each process that lived to its end.
-    pub counts: Vec<Counts>,
+    /// Socket counters of each process that ran to completion.
+    pub counts: Vec<LoopStats>,
 }
 
 impl RealRun<'_> {
-    /// Runs all nodes in one loop.
+    /// Runs all nodes in one event loop.
     ///
     /// # Errors
-    /// If sockets, databases or recordings fail.
-    pub fn in_one_process(&self) -> Result<RealOutcome, Failure> {
+    /// Fails on a socket, database or recording error.
+    pub fn in_one_process(&self) -> Result<RealOutcome, LoopError> {
         let deployment = Deployment {
             scenario: self.scenario,
             file: self.file,
-            here: (0..self.scenario.nodes).map(NodeId).collect(),
+            local_nodes: (0..self.scenario.nodes).map(NodeId).collect(),
             first: NodeId(0),
             cluster: format!("{} {}", self.scenario.name, udp::entropy()?),
             addresses: self.addresses.clone(),
             group: self.group,
-            keys: keys_of_seed(self.scenario.seed),
-            key_names: Vec::new(),
-            state: self.folder.join("state.redb"),
-            opening: Opening::Fresh,
-            folder: self.folder.to_owned(),
+            keys: keys_from_seed(self.scenario.seed),
+            key_fingerprints: Vec::new(),
+            state: self.directory.join("state.redb"),
+            open_mode: OpenMode::Fresh,
+            directory: self.directory.to_owned(),
             name: "all".to_owned(),
             own_network: self.own_network,
         };
         let mut supervisor = Supervisor::new(&deployment, self.stop, self.drain)?;
-        let outcome = deployment.run(&mut supervisor, |_| Ok(Start::now()))?;
+        let outcome = deployment.run(&mut supervisor, |_| Ok(StartConditions::now()))?;
         supervisor.finish()?;
         Ok(RealOutcome {
             outcome: outcome.outcome,
@@ -82,22 +83,22 @@ impl RealRun<'_> {
     }
 }
 
-/// Makes the folder of a real run of the scenario `name`: the first `udp-1`, `udp-2`, … that is not there. Its path below the root,
-/// and whole.
+/// Creates the run directory for a real run of the scenario `name`, using the first free name of `udp-1`, `udp-2`, and
+/// so on. Returns its path relative to `root` and its full path.
 ///
 /// # Errors
-/// If it cannot be made.
-pub fn fresh_folder(root: &Path, name: &str) -> io::Result<(PathBuf, PathBuf)> {
+/// Fails if the directory cannot be created.
+pub fn create_run_directory(root: &Path, name: &str) -> io::Result<(PathBuf, PathBuf)> {
     let parent = root.join(name);
     fs::create_dir_all(&parent).map_err(|error| at(&parent, &error))?;
     let mut number = 1_u64;
     loop {
         let id = PathBuf::from(format!("{name}/udp-{number}"));
-        let folder = root.join(&id);
-        match fs::create_dir(&folder) {
-            Ok(()) => return Ok((id, folder)),
+        let directory = root.join(&id);
+        match fs::create_dir(&directory) {
+            Ok(()) => return Ok((id, directory)),
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => number += 1,
-            Err(error) => return Err(at(&folder, &error)),
+            Err(error) => return Err(at(&directory, &error)),
         }
     }
 }
@@ -114,14 +115,15 @@ pub fn addresses(bind: IpAddr, port: Option<u16>, nodes: u32) -> io::Result<Vec<
     let ports = (0..nodes).map(|node| u16::try_from(u32::from(port) + node));
     let addresses = ports.map(|port| port.map(|port| SocketAddr::new(bind, port)));
     addresses.collect::<Result<_, _>>().map_err(|_| {
-        let text = format!("{port}: there are not {nodes} ports from there on");
+        let text = format!("{port}: the port range starting here is too small for {nodes} nodes");
         io::Error::new(io::ErrorKind::InvalidInput, text)
     })
 }
 
-/// On a bus a group send is one frame: over UDP it goes by IP multicast.
+/// Returns the IP multicast group for a bus topology, where a multicast is a single frame. Returns `None` for other
+/// topologies.
 #[must_use]
-pub fn group_of(scenario: &Scenario, bind: IpAddr) -> Option<SocketAddr> {
+pub fn multicast_group(scenario: &Scenario, bind: IpAddr) -> Option<SocketAddr> {
     let group = match bind {
         IpAddr::V4(_) => "239.77.83.71:41999",
         IpAddr::V6(_) => "[ff15::4d53]:41999",

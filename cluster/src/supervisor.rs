@@ -1,57 +1,61 @@
-//! What a deployment does beside its run: it ends in good order when somebody asks for that, and writes a line of metrics a second.
+//! Graceful shutdown and metrics for a deployment. One line of metrics is written per second.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use scenarios::folder::at;
+use scenarios::run_directory::at;
 use serde_json::json;
-use sim_core::kernel::time::{SimTime, Span};
+use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::sim::Counters;
-use udp::counts::Counts;
-use udp::drive::{Listener, Order, Status};
+use udp::counts::LoopStats;
+use udp::event_loop::{Listener, LoopCommand, LoopStatus};
 
 use crate::deployment::Deployment;
 
-/// True from the moment on when a run is to come to an orderly end. The handler of a signal may set it, or another thread.
-pub type Stop = Arc<AtomicBool>;
+/// A flag that requests a graceful shutdown. A signal handler or another thread may set it.
+pub type StopFlag = Arc<AtomicBool>;
 
-/// Looks after a part from outside.
+/// A listener that watches the stop flag and writes a deployment's metrics.
 pub struct Supervisor {
-    stop: Stop,
-    drain: Span,
+    stop: StopFlag,
+    drain: SimDuration,
     metrics: File,
     failed: Option<io::Error>,
 }
 
 impl Supervisor {
-    /// Writes metrics to `NAME.metrics.jsonl` beside the recording of the deployment. After a `stop` the run goes on for `drain`
-    /// at most.
+    /// Creates a supervisor that writes metrics to `NAME.metrics.jsonl` next to the deployment's recording. Once `stop`
+    /// is set, the run continues for at most `drain`.
     ///
     /// # Errors
-    /// If there can be no such file.
-    pub fn new(deployment: &Deployment<'_>, stop: &Stop, drain: Span) -> io::Result<Supervisor> {
+    /// Fails if the metrics file cannot be opened.
+    pub fn new(
+        deployment: &Deployment<'_>,
+        stop: &StopFlag,
+        drain: SimDuration,
+    ) -> io::Result<Supervisor> {
         let file = format!("{}.metrics.jsonl", deployment.name);
-        let path = deployment.folder.join(file);
+        let path = deployment.directory.join(file);
         let mut options = fs::OpenOptions::new();
         let metrics = options.create(true).append(true).open(&path);
         Ok(Supervisor {
-            stop: Stop::clone(stop),
+            stop: StopFlag::clone(stop),
             drain,
             metrics: metrics.map_err(|error| at(&path, &error))?,
             failed: None,
         })
     }
 
-    /// The run is over: were all metrics written?
+    /// Checks at the end of the run that all metrics were written.
     ///
     /// # Errors
-    /// The first line that could not be written.
+    /// Returns the first write error.
     pub fn finish(self) -> io::Result<()> {
         match self.failed {
             Some(error) => {
-                let text = format!("the metrics could not be written: {error}");
+                let text = format!("cannot write the metrics: {error}");
                 Err(io::Error::new(error.kind(), text))
             }
             None => Ok(()),
@@ -60,15 +64,15 @@ impl Supervisor {
 }
 
 impl Listener for Supervisor {
-    fn order(&mut self, _: &Status) -> Order {
+    fn command(&mut self, _: &LoopStatus) -> LoopCommand {
         if self.stop.load(Ordering::Relaxed) {
-            Order::Drain(self.drain)
+            LoopCommand::Drain(self.drain)
         } else {
-            Order::GoOn
+            LoopCommand::Continue
         }
     }
 
-    fn metrics(&mut self, now: SimTime, counts: &Counts, counters: &Counters) {
+    fn on_metrics(&mut self, now: SimTime, counts: &LoopStats, counters: &Counters) {
         let line = json!({
             "at_ns": now.as_nanos(),
             "messages": counters.messages,
@@ -76,10 +80,10 @@ impl Listener for Supervisor {
             "indications": counters.indications,
             "writes": counters.writes,
             "timers": counters.timers,
-            "memory_bytes": resident(),
+            "memory_bytes": resident_bytes(),
             "counts": counts,
         });
-        // Metrics that cannot be written are no reason to stop; the end tells.
+        // A failed metrics write does not stop the run. `finish` reports it.
         let line = format!("{line}\n");
         if let Err(error) = self.metrics.write_all(line.as_bytes()) {
             self.failed.get_or_insert(error);
@@ -87,7 +91,7 @@ impl Listener for Supervisor {
     }
 }
 
-/// Bytes of memory that this process has in use; 0 where it cannot be told.
-fn resident() -> u64 {
+/// Returns the resident memory of this process in bytes, or 0 if it is unavailable.
+fn resident_bytes() -> u64 {
     memory_stats::memory_stats().map_or(0, |usage| usage.physical_mem as u64)
 }

@@ -1,8 +1,10 @@
-//! Protocols of the literature as layers.
+//! Distributed algorithms from the literature, implemented as composable protocol layers.
 //!
-//! A layer is a plain value that implements [`Protocol`](sim_core::kernel::protocol::Protocol); its file opens with
-//! what it does, where it is published, what it needs, offers and costs, and where it fails. Ports, and the properties that judge
-//! whoever offers them, are in the crate `abstractions`. Nothing here knows a driver: the crate is `no_std`.
+//! A layer is a plain value that implements [`Protocol`](sim_core::kernel::protocol::Protocol). Each module's
+//! documentation gives the algorithm's source, the ports that it requires and provides, its cost, and its limitations.
+//!
+//! Ports and their property checkers are in the `abstractions` crate. This crate is `no_std` and does not depend on a
+//! runtime, so the same layers run in the simulator and over UDP.
 
 #![no_std]
 #![forbid(unsafe_code)]

@@ -10,12 +10,12 @@ use core::marker::PhantomData;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use crate::replicated_log::{Demand, Notice, ReplicatedLog};
+use crate::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
 
 /// A command with the id of the request that submitted it. It is displayed as the command alone.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Identified<C> {
-    /// The command.
+pub struct CommandWithId<C> {
+    /// The command from the layer above.
     pub command: C,
     /// The node that received the request.
     pub client: NodeId,
@@ -25,7 +25,7 @@ pub struct Identified<C> {
     pub sequence: u32,
 }
 
-impl<C: fmt::Display> fmt::Display for Identified<C> {
+impl<C: fmt::Display> fmt::Display for CommandWithId<C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.command.fmt(f)
     }
@@ -51,7 +51,7 @@ impl<C> Default for RequestIds<C> {
 
 impl<C: Payload> Protocol for RequestIds<C> {
     type Offers = ReplicatedLog<C>;
-    type Needs = ReplicatedLog<Identified<C>>;
+    type Needs = ReplicatedLog<CommandWithId<C>>;
     type Timer = Never;
     type Disk = ();
 
@@ -60,31 +60,35 @@ impl<C: Payload> Protocol for RequestIds<C> {
             Event::Boot(boot) => self.incarnation = boot.incarnation,
             Event::Request(request) => {
                 let request = match request {
-                    Demand::Append(command) => {
+                    LogRequest::Append(command) => {
                         let sequence = self.next_sequence;
                         self.next_sequence = sequence.wrapping_add(1);
-                        Demand::Append(Identified {
+                        LogRequest::Append(CommandWithId {
                             command,
                             client: fx.me(),
                             incarnation: self.incarnation,
                             sequence,
                         })
                     }
-                    Demand::Compact { upto, state } => Demand::Compact { upto, state },
-                    Demand::Read(number) => Demand::Read(number),
-                    Demand::Add(node) => Demand::Add(node),
-                    Demand::Remove(node) => Demand::Remove(node),
+                    LogRequest::Compact { last_index, state } => {
+                        LogRequest::Compact { last_index, state }
+                    }
+                    LogRequest::Read(number) => LogRequest::Read(number),
+                    LogRequest::Add(node) => LogRequest::Add(node),
+                    LogRequest::Remove(node) => LogRequest::Remove(node),
                 };
                 fx.request(request);
             }
             Event::Indication(indication) => fx.indicate(match indication {
-                Notice::Committed { index, command } => Notice::Committed {
+                LogIndication::Committed { index, command } => LogIndication::Committed {
                     index,
                     command: command.command,
                 },
-                Notice::Leader { term, leader } => Notice::Leader { term, leader },
-                Notice::Restored { index, state } => Notice::Restored { index, state },
-                Notice::Readable(number) => Notice::Readable(number),
+                LogIndication::Leader { term, leader } => LogIndication::Leader { term, leader },
+                LogIndication::Restored { index, state } => {
+                    LogIndication::Restored { index, state }
+                }
+                LogIndication::Readable(number) => LogIndication::Readable(number),
             }),
             Event::Timer(never) => match never {},
         }

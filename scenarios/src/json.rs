@@ -1,27 +1,28 @@
-//! A judged run as JSON: one object of the document `stormglass.run/1`.
+//! Serializes a checked run as JSON, in the schema `stormglass.run/1`.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
 
 use crate::format::{Scenario, Sources};
-use crate::metrics::{Figure, statistics};
-use crate::run::{Finding, Reason, Run};
-use sim_core::kernel::distribution::Distribution;
+use crate::metrics::{MetricValue, statistics};
+use crate::run::{AssertionResult, Reason, Run};
+use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::id::NodeId;
-use sim_core::sim::Ended;
-use sim_core::trace::{MODEL_VERSION, fingerprint_text};
+use sim_core::sim::StopReason;
+use sim_core::trace::{MODEL_VERSION, format_fingerprint};
 
-/// The name and version of the document.
+/// The name and version of the schema.
 pub const SCHEMA: &str = "stormglass.run/1";
 
-/// The document with all `runs`.
+/// Returns the JSON document for `runs`.
 #[must_use]
 pub fn document(runs: Vec<Value>) -> Value {
     json!({ "schema": SCHEMA, "model_version": MODEL_VERSION, "runs": runs })
 }
 
-/// One run. Everything in it is a function of the scenario, the seed and the semantic options.
+/// Returns the JSON object for one run. It depends only on the scenario, the seed and the options that affect the
+/// simulation.
 #[must_use]
 pub fn run(sources: &Sources, scenario: &Scenario, run: &Run, again: &str) -> Value {
     let (name, variant) = scenario.name_and_variant();
@@ -42,7 +43,7 @@ pub fn run(sources: &Sources, scenario: &Scenario, run: &Run, again: &str) -> Va
     let faults: Vec<Value> = run
         .faults
         .iter()
-        .map(|fault| json!({ "id": fault.id, "what": fault.what, "fired": fault.fired, "line": fault.place.map(|place| sources.line(place)) }))
+        .map(|fault| json!({ "id": fault.id, "what": fault.description, "fired": fault.fired, "line": fault.span.map(|place| sources.line(place)) }))
         .collect();
     let marks: Map<String, Value> = run
         .marks
@@ -59,18 +60,18 @@ pub fn run(sources: &Sources, scenario: &Scenario, run: &Run, again: &str) -> Va
         "protocol": scenario.protocol_text,
         "protocol_brief": scenario.protocol_brief,
         "links": scenario.links.to_string(),
-        "verdict": run.verdict.word(),
+        "verdict": run.verdict.as_str(),
         "ended": ended_word(run.ended),
-        "properties": run.findings.iter().map(|each| finding(sources, each)).collect::<Vec<_>>(),
+        "properties": run.assertions.iter().map(|each| finding(sources, each)).collect::<Vec<_>>(),
         "faults": faults,
         "marks": marks,
         "metrics": metrics,
-        "fingerprint": fingerprint_text(run.fingerprint),
+        "fingerprint": format_fingerprint(run.fingerprint),
         "again": again,
     });
     if let Some(panicked) = &run.panicked {
         let why: Vec<Value> = panicked
-            .why
+            .explanation
             .iter()
             .map(|each| reason(sources, each))
             .collect();
@@ -80,20 +81,20 @@ pub fn run(sources: &Sources, scenario: &Scenario, run: &Run, again: &str) -> Va
     document
 }
 
-fn figure(figure: Figure) -> Value {
+fn figure(figure: MetricValue) -> Value {
     match figure {
-        Figure::Whole(count) => json!(count),
-        Figure::Ratio(..) => json!(figure.number()),
+        MetricValue::Whole(count) => json!(count),
+        MetricValue::Ratio(..) => json!(figure.number()),
     }
 }
 
-/// A metric with many samples: how many, and statistics in nanoseconds.
-fn samples((name, times): (String, &Distribution)) -> (String, Value) {
+/// Returns the sample count and the statistics, in nanoseconds, of a sampled metric.
+fn samples((name, times): (String, &Histogram)) -> (String, Value) {
     let statistics = statistics(times).map(|(name, value)| (name.to_owned(), json!(value)));
     (name, Value::Object(Map::from_iter(statistics)))
 }
 
-/// Who did what is counted, to whom, and how often: `"mistakes_by_node": { "2": { "0": 3 } }`.
+/// Returns a metric's counts per pair of nodes: `"mistakes_by_node": { "2": { "0": 3 } }`.
 fn pairs((name, pairs): (&str, &BTreeMap<(NodeId, NodeId), u64>)) -> (String, Value) {
     let mut by = Map::new();
     for ((who, whom), count) in pairs {
@@ -102,7 +103,7 @@ fn pairs((name, pairs): (&str, &BTreeMap<(NodeId, NodeId), u64>)) -> (String, Va
     (format!("{name}_by_node"), Value::Object(by))
 }
 
-/// The messages of each kind.
+/// Returns the message counts by kind.
 fn kinds(run: &Run) -> Value {
     let kinds = run.metrics.counters.kinds.iter();
     Value::Object(
@@ -112,50 +113,50 @@ fn kinds(run: &Run) -> Value {
     )
 }
 
-/// Why a run ended, in a word.
+/// Returns the keyword for the reason that a run stopped.
 #[must_use]
-pub const fn ended_word(ended: Ended) -> &'static str {
+pub const fn ended_word(ended: StopReason) -> &'static str {
     match ended {
-        Ended::Quiescent => "quiescent",
-        Ended::Time => "time",
-        Ended::Events => "events",
-        Ended::Memory => "memory",
-        Ended::Panicked => "panic",
+        StopReason::Quiescent => "quiescent",
+        StopReason::Time => "time",
+        StopReason::Events => "events",
+        StopReason::Memory => "memory",
+        StopReason::Panicked => "panic",
     }
 }
 
-fn finding(sources: &Sources, finding: &Finding) -> Value {
+fn finding(sources: &Sources, finding: &AssertionResult) -> Value {
     let violation = finding.violation.as_ref().map(|violation| {
         json!({
-            "what": violation.what,
-            "before_event": violation.before.map(|before| before.event),
+            "what": violation.message,
+            "before_event": violation.conflicts_with.map(|before| before.event),
             "since_event": violation.since.event,
             "since_ns": violation.since.at.as_nanos(),
             "nodes": violation.nodes.iter().map(|node| node.0).collect::<Vec<_>>(),
-            "why": finding.why.iter().map(|each| reason(sources, each)).collect::<Vec<_>>(),
+            "why": finding.explanation.iter().map(|each| reason(sources, each)).collect::<Vec<_>>(),
         })
     });
     json!({
-        "expect": finding.sentence,
+        "expect": finding.text,
         "kind": finding.kind,
         "name": finding.subject,
-        "number": finding.number,
-        "meaning": finding.meaning,
-        "verdict": finding.status.word(),
-        "meant_to_break": finding.meant_to_break,
-        "fine": finding.is_fine(),
-        "detail": finding.said,
-        "line": sources.line(finding.place),
+        "number": finding.label,
+        "meaning": finding.definition,
+        "verdict": finding.status.as_str(),
+        "meant_to_break": finding.expects_violation,
+        "fine": finding.is_as_expected(),
+        "detail": finding.detail,
+        "line": sources.line(finding.span),
         "violation": violation,
     })
 }
 
 fn reason(sources: &Sources, reason: &Reason) -> Value {
     let event = (reason.event > 0).then_some(reason.event);
-    json!({ "event": event, "text": reason.text, "cause": reason.cause, "line": reason.place.map(|place| sources.line(place)) })
+    json!({ "event": event, "text": reason.text, "cause": reason.cause, "line": reason.span.map(|place| sources.line(place)) })
 }
 
-/// A parameter as a number where it is one.
+/// Converts a parameter to JSON, as a number if it is numeric.
 pub(crate) fn parameter(text: &str) -> Value {
     serde_json::from_str::<serde_json::Number>(text).map_or_else(
         |_| match text {

@@ -1,16 +1,14 @@
-//! Scenarios: their format, the registry of protocols they can name, and the runner that judges them.
+//! The scenario format, the protocol registry, and the runner that executes and checks scenarios.
 //!
 //! ```text
-//! file ──format──▶ Scenario ──run──▶ Run (verdict, findings, metrics, trace) ──folder, json──▶ what people read
+//! file ──format──▶ Scenario ──run──▶ Run (verdict, assertions, metrics, trace) ──run_directory, json──▶ output files
 //!                     ▲                ▲
-//!                  recipe          simulator of sim-core
+//!               ProtocolSpec     sim-core simulator
 //! ```
 
 #![forbid(unsafe_code)]
 
 pub mod bundle;
-pub mod family;
-pub mod folder;
 pub mod format;
 pub mod history;
 pub mod json;
@@ -19,11 +17,13 @@ pub mod marks;
 pub mod metrics;
 pub mod overlay;
 mod pool;
+pub mod port_spec;
 mod ports;
+pub mod protocol_spec;
 mod reader;
-pub mod recipe;
 pub mod registry;
 pub mod run;
+pub mod run_directory;
 pub mod search;
 pub mod stage;
 pub mod sweep;

@@ -1,28 +1,28 @@
-//! Scenarios inside a program: found by name, where there is no such file.
+//! Built-in scenarios, which are looked up by name if no file with that name exists.
 
-/// A file of the library: a scenario, or a graph that one names.
+/// A built-in file: a scenario, or a graph that a scenario references.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LibraryFile {
-    /// Where it is in a checkout: `scenarios/multicast/eager.ron`.
+    /// The path in the repository: `scenarios/multicast/eager.ron`.
     pub path: &'static str,
-    /// What it says.
+    /// The file's content.
     pub text: &'static str,
 }
 
 impl LibraryFile {
-    /// The name of its folder: `multicast`.
+    /// Returns the name of the file's directory: `multicast`.
     #[must_use]
     pub fn folder(&self) -> &'static str {
         self.path.rsplit('/').nth(1).unwrap_or_default()
     }
 
-    /// The name of a scenario, `eager`; nothing if this is a graph.
+    /// Returns the scenario's name, such as `eager`, or `None` for a graph.
     #[must_use]
     pub fn scenario(&self) -> Option<&'static str> {
         self.path.rsplit('/').next()?.strip_suffix(".ron")
     }
 
-    /// Is it meant by `eager`, `eager.ron`, `multicast/eager` or its whole path?
+    /// Returns whether a name refers to this file. Accepts `eager`, `eager.ron`, `multicast/eager` or the full path.
     #[must_use]
     pub fn is_called(&self, asked: &str) -> bool {
         let asked = asked.replace('\\', "/");
@@ -32,7 +32,7 @@ impl LibraryFile {
         before.is_some_and(|before| before.is_empty() || before.ends_with('/'))
     }
 
-    /// What a scenario is about, in a sentence.
+    /// Returns the first sentence of the scenario's description.
     #[must_use]
     pub fn about(&self) -> &'static str {
         let after = self.text.split("\n    about: \"").nth(1);

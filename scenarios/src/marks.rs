@@ -1,81 +1,84 @@
-//! Marks that do not belong to a protocol: those of links, of routing, and of whoever turns Byzantine.
+//! Protocol-independent marks, emitted by links, routing and Byzantine nodes.
 
-use crate::format::Mark;
+use crate::format::MarkInfo;
 
-/// What may be marked below any protocol, or around it.
-pub const COMMON: &[Mark] = &[
-    mark("link_retransmitted", "a link sent a message again"),
+/// The marks that can occur with any protocol.
+pub const COMMON: &[MarkInfo] = &[
+    mark("link_retransmitted", "a link retransmitted a message"),
     mark(
         "link_duplicate_dropped",
-        "a link received a message that it had delivered before",
+        "a link received a duplicate of a delivered message",
     ),
     mark(
         "link_gave_up",
-        "a link sent a message as often as it may, and nobody acknowledged it",
+        "a link reached its retransmission limit without an acknowledgment",
     ),
     mark(
         "link_backlog_full",
-        "a link had so many messages to repeat that it dropped one",
+        "a link dropped a message because its retransmission buffer was full",
     ),
     mark(
         "link_above_window",
-        "a link received a message too far ahead of those it waits for",
+        "a link received a message beyond its receive window",
     ),
     mark(
         "link_former_life",
-        "a link received a message from or for a former life of its process",
+        "a link received a message from or for an earlier incarnation",
     ),
     mark(
         "link_misplaced",
-        "a link received a frame of another kind of link",
+        "a link received a frame from a different type of link",
     ),
     mark(
         "link_said_again",
-        "a logged link told a recovered node what it had logged last",
+        "a logged link redelivered its last logged message to a recovered node",
     ),
     mark(
         "fifo_held",
-        "a message came early, and waits for those before it",
+        "a message arrived out of order and was buffered",
     ),
     mark(
         "fifo_other_stream",
-        "a message came from or for a former life, so its number means nothing",
+        "a message was from or for an earlier incarnation, so its sequence number is stale",
     ),
     mark(
         "fifo_above_window",
-        "a message came too early, and was dropped",
+        "a message arrived too far out of order and was dropped",
     ),
     mark(
         "fifo_waiting_full",
-        "too much waits until a recovered peer has answered",
+        "too many messages are waiting for a recovered peer to respond",
     ),
-    mark(
-        "forged_refused",
-        "a message bore a seal that its sender cannot have made",
-    ),
+    mark("forged_refused", "a message failed authentication"),
     mark(
         "no_key",
-        "an authenticated link has no key for that peer, and drops the message",
+        "an authenticated link dropped a message because it has no key for the peer",
     ),
     mark(
         "flood_again",
-        "a flooded message came once more, with more hops left than before",
+        "a flooded message arrived again with a higher TTL",
     ),
     mark(
         "flood_no_hops",
-        "a flooded message came that should not have been sent",
+        "a flooded message arrived that should not have been sent",
     ),
-    mark("hop_misplaced", "a frame came that is routed otherwise"),
-    mark("byzantine_silent", "a traitor did not send"),
     mark(
-        "byzantine_equivocated",
-        "a traitor told some something else than the rest",
+        "hop_misplaced",
+        "a frame arrived that uses a different routing mode",
     ),
-    mark("byzantine_mutated", "a traitor changed what it sent"),
-    mark("byzantine_replayed", "a traitor sent something again"),
-    mark("byzantine_flooded", "a traitor sent too many copies"),
+    mark("byzantine_silent", "a Byzantine node withheld a message"),
+    mark("byzantine_equivocated", "a Byzantine node equivocated"),
+    mark(
+        "byzantine_mutated",
+        "a Byzantine node tampered with a message",
+    ),
+    mark("byzantine_replayed", "a Byzantine node replayed a message"),
+    mark(
+        "byzantine_flooded",
+        "a Byzantine node sent excess copies of a message",
+    ),
 ];
 
-const fn mark(name: &'static str, what: &'static str) -> Mark {
-    Mark { name, what }
+const fn mark(name: &'static str, description: &'static str) -> MarkInfo {
+    MarkInfo { name, description }
 }

@@ -1,47 +1,47 @@
-//! What can be measured of any run.
+//! The metrics of a run.
 
 mod counted;
-mod figure;
+mod value;
 
 use std::collections::BTreeMap;
 
-use sim_core::kernel::distribution::Distribution;
+use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{self, Course, Finding, Measure, Metric, Moment, Quantity};
-use sim_core::kernel::time::{SimTime, Span};
-use sim_core::sim::{Counters, Level, Outcome, Reading};
+use sim_core::kernel::property::{
+    self, CheckResult, MeasuredValue, Measurement, Metric, Moment, Windowing,
+};
+use sim_core::kernel::time::{SimDuration, SimTime};
+use sim_core::sim::{Counters, GaugeStats, MetricsSnapshot, SimOutcome};
 
-use crate::format::{MetricAbout, Samples, Statistic, Term, Unit};
+use crate::format::{MetricExpr, MetricInfo, MetricKind, MetricUnit, Statistic};
 use counted::COUNTED;
-pub use figure::Figure;
+pub use value::MetricValue;
 
-/// Where a port says nothing but messages that are delivered, its indications have this name too.
-pub(crate) const DELIVERIES: Metric = Metric::number(
-    "deliveries",
-    "messages that nodes delivered through their uppermost port",
-);
+/// An alias for the indication count, available on ports whose only indication is message delivery.
+pub(crate) const DELIVERIES: Metric =
+    Metric::number("deliveries", "messages delivered at the top-level port");
 
-/// What the state of a node takes. It is looked at now and then, as that is dear, and only if somebody asks.
-pub(crate) const MEMORY: MetricAbout = MetricAbout {
+/// The size of a node's state. Measuring it is expensive, so it is sampled periodically and only on request.
+pub(crate) const MEMORY: MetricInfo = MetricInfo {
     name: "memory",
-    unit: Unit::Size,
-    samples: Samples::Level,
-    course: Course::State,
+    unit: MetricUnit::Size,
+    kind: MetricKind::Gauge,
+    course: Windowing::LastValue,
     by_kind: false,
-    what: "what a node remembers, its disk included, as `stop.memory` counts it",
+    description: "size of a node's state, including its disk, as counted by `stop.memory`",
 };
 
-/// Does every run have a metric of this name?
+/// Returns whether every run has a metric with this name.
 pub(crate) fn is_counted(name: &str) -> bool {
     name == MEMORY.name || COUNTED.iter().any(|known| known.name == name)
 }
 
-/// Why a run has no figure for a metric.
+/// Returns the reason why a run has no value for a metric.
 pub(crate) fn absent(name: &str) -> &'static str {
     match name {
         "steps" => "not measured in a run of this size",
         "rounds" => {
-            "nothing to measure: nothing was delivered, or its steps were not counted in a run of this size"
+            "nothing to measure: no message was delivered, or steps are not counted in a run of this size"
         }
         _ => "nothing to measure in this run",
     }
@@ -51,44 +51,45 @@ fn is_size(name: &str) -> bool {
     name.ends_with("bytes")
 }
 
-/// The metrics that expectations can name: those of any run, and those that are measured at a port or told by a protocol.
-pub fn all(of_protocol: Vec<Metric>) -> impl Iterator<Item = MetricAbout> {
-    let counted = COUNTED.iter().map(|metric| MetricAbout {
+/// Returns the metrics available to assertions: the common ones, and those of the port or protocol.
+pub fn all(of_protocol: Vec<Metric>) -> impl Iterator<Item = MetricInfo> {
+    let counted = COUNTED.iter().map(|metric| MetricInfo {
         name: metric.name,
         unit: if is_size(metric.name) {
-            Unit::Size
+            MetricUnit::Size
         } else {
             metric.unit
         },
-        samples: Samples::One,
+        kind: MetricKind::Scalar,
         course: metric.course,
         by_kind: metric.of_kind.is_some(),
-        what: metric.what,
+        description: metric.what,
     });
     let measured = of_protocol.into_iter().map(|metric| {
-        let (unit, samples) = match metric.unit {
-            property::Unit::Number => (Unit::Number, Samples::One),
-            property::Unit::Times => (Unit::Time, Samples::Many),
-            property::Unit::Level if is_size(metric.name) => (Unit::Size, Samples::Level),
-            property::Unit::Level => (Unit::Number, Samples::Level),
+        let (unit, kind) = match metric.kind {
+            property::MetricKind::Number => (MetricUnit::Number, MetricKind::Scalar),
+            property::MetricKind::Durations => (MetricUnit::Time, MetricKind::Distribution),
+            property::MetricKind::Gauge if is_size(metric.name) => {
+                (MetricUnit::Size, MetricKind::Gauge)
+            }
+            property::MetricKind::Gauge => (MetricUnit::Number, MetricKind::Gauge),
         };
-        MetricAbout {
+        MetricInfo {
             name: metric.name,
             unit,
-            samples,
-            course: metric.course,
+            kind,
+            course: metric.windowing,
             by_kind: false,
-            what: metric.meaning,
+            description: metric.description,
         }
     });
     counted.chain([MEMORY]).chain(measured)
 }
 
-/// The statistics of many times that are told wherever one of them was asked for, with their names; times in
-/// nanoseconds, and nothing of no times.
+/// Returns the standard summary statistics of a histogram by name, in nanoseconds. An empty histogram has no values.
 #[must_use]
-pub fn statistics(times: &Distribution) -> [(&'static str, Option<u64>); 7] {
-    let of = |statistic| statistic_of(times, statistic).map(Span::as_nanos);
+pub fn statistics(times: &Histogram) -> [(&'static str, Option<u64>); 7] {
+    let of = |statistic| statistic_of(times, statistic).map(SimDuration::as_nanos);
     [
         ("count", Some(times.count())),
         ("mean", of(Statistic::Mean)),
@@ -100,7 +101,7 @@ pub fn statistics(times: &Distribution) -> [(&'static str, Option<u64>); 7] {
     ]
 }
 
-fn statistic_of(times: &Distribution, statistic: Statistic) -> Option<Span> {
+fn statistic_of(times: &Histogram, statistic: Statistic) -> Option<SimDuration> {
     match statistic {
         Statistic::Mean => times.mean(),
         Statistic::Min => times.min(),
@@ -109,95 +110,116 @@ fn statistic_of(times: &Distribution, statistic: Statistic) -> Option<Span> {
     }
 }
 
-/// What there is to ask of a quantity that rises and falls.
+/// The statistics available for a gauge.
 pub(crate) const LEVEL_STATISTICS: [(&str, Statistic); 3] = [
     ("min", Statistic::Min),
     ("mean", Statistic::Mean),
     ("max", Statistic::Max),
 ];
 
-fn of_level(level: &Level, statistic: Statistic) -> Option<Figure> {
+fn of_level(level: &GaugeStats, statistic: Statistic) -> Option<MetricValue> {
     match statistic {
         Statistic::Min => (level.min <= level.max).then_some(level.min.into()),
         Statistic::Max => (level.min <= level.max).then_some(level.max.into()),
         Statistic::Mean => {
-            // Both lose the bits that do not fit.
+            // Shift both values by the same amount so that they fit.
             let bits = 128 - (level.area | level.time).leading_zeros();
             let beyond = bits.saturating_sub(64);
             let half = |number: u128| u64::try_from(number >> beyond).unwrap_or(u64::MAX);
-            Figure::ratio(half(level.area), half(level.time))
+            MetricValue::ratio(half(level.area), half(level.time))
         }
         Statistic::Percentile(_) => None,
     }
 }
 
-/// Leaves what came after `earlier`.
-fn subtract(quantity: &mut Quantity, earlier: &Quantity) {
-    if let (Quantity::Due { so_far: now, .. }, Quantity::Due { so_far: then, .. }) =
-        (&*quantity, earlier)
+/// Subtracts `earlier`, leaving only later measurements.
+fn subtract(quantity: &mut MeasuredValue, earlier: &MeasuredValue) {
+    if let (
+        MeasuredValue::RatioOverCorrect {
+            cumulative: now, ..
+        },
+        MeasuredValue::RatioOverCorrect {
+            cumulative: then, ..
+        },
+    ) = (&*quantity, earlier)
     {
-        let whole = now.1.saturating_sub(then.1);
-        // What comes late was due before.
-        let part = now.0.saturating_sub(then.0).min(whole);
-        *quantity = Quantity::Ratio { part, whole };
+        let denominator = now.1.saturating_sub(then.1);
+        // A late result may belong to the earlier window, so cap the numerator.
+        let numerator = now.0.saturating_sub(then.0).min(denominator);
+        *quantity = MeasuredValue::Ratio {
+            numerator,
+            denominator,
+        };
         return;
     }
     match (quantity, earlier) {
-        (Quantity::Count(count), Quantity::Count(before)) => *count = count.saturating_sub(*before),
-        (Quantity::Pairs(pairs), Quantity::Pairs(before)) => {
+        (MeasuredValue::Count(count), MeasuredValue::Count(before)) => {
+            *count = count.saturating_sub(*before)
+        }
+        (MeasuredValue::CountPerPair(pairs), MeasuredValue::CountPerPair(before)) => {
             for (pair, count) in before {
                 *pairs.entry(*pair).or_default() -= count;
             }
             pairs.retain(|_, count| *count > 0);
         }
-        (Quantity::Times(times), Quantity::Times(before)) => *times = times.since(before),
+        (MeasuredValue::Durations(times), MeasuredValue::Durations(before)) => {
+            *times = times.since(before)
+        }
         (
-            Quantity::Ratio { part, whole },
-            Quantity::Ratio {
-                part: part_before,
-                whole: whole_before,
+            MeasuredValue::Ratio {
+                numerator,
+                denominator,
+            },
+            MeasuredValue::Ratio {
+                numerator: part_before,
+                denominator: whole_before,
             },
         ) => {
-            *part = part.saturating_sub(*part_before);
-            *whole = whole.saturating_sub(*whole_before);
+            *numerator = numerator.saturating_sub(*part_before);
+            *denominator = denominator.saturating_sub(*whole_before);
         }
         _ => (),
     }
 }
 
-/// The figures of one run.
+/// The metrics of one run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Metrics {
-    /// What the engine counted.
+    /// The engine's counters.
     pub counters: Counters,
-    /// Latency of the last delivery if every message took one unit of time; `None` if nobody asked for it and the run does not
-    /// tell it by itself, or if that was too dear to find out.
+    /// Latency of the last delivery in message delays. `None` if computing it needs extra work that was not requested
+    /// or was too expensive.
     pub steps: Option<u32>,
-    /// Events, as numbered in the trace.
+    /// Number of events, as numbered in the trace.
     pub events: u64,
-    /// Virtual time at the end, in nanoseconds.
+    /// Virtual time at the end of the run, in nanoseconds.
     pub virtual_time_ns: u64,
-    /// How many copies of messages had yet to arrive.
+    /// Number of messages still in flight.
     pub in_flight: u64,
-    /// How many processes there were.
+    /// Number of nodes.
     pub nodes: u32,
-    /// What can be measured at the port.
+    /// The metrics available at the port.
     pub of_port: Vec<Metric>,
-    /// What was measured there, as somebody asked for it.
-    pub measured: Vec<Measure>,
-    /// Quantities that processes told as they rose and fell, if somebody asked for one.
-    pub levels: Vec<(&'static str, Level)>,
+    /// The requested measurements from the port.
+    pub measured: Vec<Measurement>,
+    /// The gauges that nodes reported, if any gauge was requested.
+    pub levels: Vec<(&'static str, GaugeStats)>,
 }
 
 impl Metrics {
-    /// The figures of `outcome`, for a port where this can be measured.
+    /// Returns the metrics of `outcome`, given the metrics available at its port.
     #[must_use]
-    pub fn of(outcome: &Outcome, nodes: u32, steps: Option<u32>, of_port: Vec<Metric>) -> Metrics {
+    pub fn of(
+        outcome: &SimOutcome,
+        nodes: u32,
+        steps: Option<u32>,
+        of_port: Vec<Metric>,
+    ) -> Metrics {
         let measured = outcome
             .verdicts
             .iter()
-            .filter_map(|verdict| match &verdict.finding {
-                Finding::Measured(measures) => Some(measures.clone()),
+            .filter_map(|verdict| match &verdict.result {
+                CheckResult::Measured(measures) => Some(measures.clone()),
                 _ => None,
             });
         Metrics {
@@ -209,12 +231,12 @@ impl Metrics {
             events: outcome.events,
             virtual_time_ns: outcome.at.as_nanos(),
             in_flight: outcome.in_flight,
-            levels: outcome.levels.clone(),
+            levels: outcome.gauges.clone(),
         }
     }
 
-    /// The same figures of a run that goes on, up to a moment.
-    pub(crate) fn so_far(reading: Reading, nodes: u32, of_port: Vec<Metric>) -> Metrics {
+    /// Returns the metrics of a run in progress, from a snapshot.
+    pub(crate) fn so_far(reading: MetricsSnapshot, nodes: u32, of_port: Vec<Metric>) -> Metrics {
         Metrics {
             counters: reading.counters,
             steps: None,
@@ -224,110 +246,116 @@ impl Metrics {
             nodes,
             of_port,
             measured: reading.measures,
-            levels: reading.levels,
+            levels: reading.gauges,
         }
     }
 
-    /// The figures of what came after `earlier`, when this run had those: see [`Course`]. Levels stay as they are.
+    /// Returns the metrics accumulated since the snapshot `earlier`; see [`Windowing`]. Gauges are unchanged.
     pub(crate) fn since(mut self, earlier: &Metrics) -> Metrics {
         self.counters.subtract(&earlier.counters);
         self.events -= earlier.events;
         self.virtual_time_ns -= earlier.virtual_time_ns;
         let is_flow = |name: &str| {
             let mut known = self.of_port.iter();
-            known.any(|metric| metric.name == name && metric.course == Course::Flow)
+            known.any(|metric| metric.name == name && metric.windowing == Windowing::Delta)
         };
         for measure in &mut self.measured {
             let mut before = earlier.measured.iter();
             let before = before.find(|before| before.name == measure.name);
             if let Some(before) = before.filter(|_| is_flow(measure.name)) {
-                subtract(&mut measure.quantity, &before.quantity);
+                subtract(&mut measure.value, &before.value);
             }
         }
         self
     }
 
-    /// What was measured at the port under this name.
-    fn measured(&self, name: &str) -> Option<Figure> {
+    /// Returns the value of the port metric `name`.
+    fn measured(&self, name: &str) -> Option<MetricValue> {
         let found = self.measured.iter().find(|measure| measure.name == name)?;
-        match &found.quantity {
-            Quantity::Count(count) => Some((*count).into()),
-            Quantity::Pairs(pairs) => Some(pairs.values().sum::<u64>().into()),
-            Quantity::Ratio { part, whole } | Quantity::Due { part, whole, .. } => {
-                Figure::ratio(*part, *whole)
+        match &found.value {
+            MeasuredValue::Count(count) => Some((*count).into()),
+            MeasuredValue::CountPerPair(pairs) => Some(pairs.values().sum::<u64>().into()),
+            MeasuredValue::Ratio {
+                numerator,
+                denominator,
             }
-            Quantity::Times(_) => None,
+            | MeasuredValue::RatioOverCorrect {
+                numerator,
+                denominator,
+                ..
+            } => MetricValue::ratio(*numerator, *denominator),
+            MeasuredValue::Durations(_) => None,
         }
     }
 
-    /// The metrics of which the run has many samples, by their names in JSON; those that were asked for.
-    pub fn sampled(&self) -> impl Iterator<Item = (String, &Distribution)> {
+    /// Returns the histograms of the requested sampled metrics, by JSON name.
+    pub fn sampled(&self) -> impl Iterator<Item = (String, &Histogram)> {
         self.measured
             .iter()
-            .filter_map(|measure| match &measure.quantity {
-                Quantity::Times(times) => Some((format!("{}_ns", measure.name), times)),
+            .filter_map(|measure| match &measure.value {
+                MeasuredValue::Durations(times) => Some((format!("{}_ns", measure.name), times)),
                 _ => None,
             })
     }
 
-    /// The metrics of which the run knows who did what to whom, and how often.
+    /// Returns the metrics that are counted per pair of nodes.
     pub fn pairs(&self) -> impl Iterator<Item = (&'static str, &BTreeMap<(NodeId, NodeId), u64>)> {
         self.measured
             .iter()
-            .filter_map(|measure| match &measure.quantity {
-                Quantity::Pairs(pairs) => Some((measure.name, pairs)),
+            .filter_map(|measure| match &measure.value {
+                MeasuredValue::CountPerPair(pairs) => Some((measure.name, pairs)),
                 _ => None,
             })
     }
 
-    /// From when to when the longest sample of a metric took.
+    /// Returns the start and end of a metric's longest sample.
     pub(crate) fn slowest(&self, name: &str) -> Option<(SimTime, Moment)> {
-        match &self.measured.iter().find(|it| it.name == name)?.quantity {
-            Quantity::Times(times) => times.slowest(),
+        match &self.measured.iter().find(|it| it.name == name)?.value {
+            MeasuredValue::Durations(times) => times.slowest(),
             _ => None,
         }
     }
 
-    /// Since when a quantity grew that rises and falls, and when it was first as high as it ever was.
+    /// Returns when a gauge started to rise and when it first reached its maximum.
     pub(crate) fn highest(&self, name: &str) -> Option<(SimTime, Moment)> {
         let (_, level) = self.levels.iter().find(|(known, _)| *known == name)?;
-        level.highest
+        level.peak
     }
 
-    /// A statistic of the samples of a metric, times in nanoseconds; `None` if there are none.
+    /// Returns a statistic of a metric's samples, or `None` if there are none. Durations are in nanoseconds.
     #[must_use]
-    pub fn statistic(&self, name: &str, statistic: Statistic) -> Option<Figure> {
+    pub fn statistic(&self, name: &str, statistic: Statistic) -> Option<MetricValue> {
         if let Some((_, level)) = self.levels.iter().find(|(known, _)| *known == name) {
             return of_level(level, statistic);
         }
         let found = self.measured.iter().find(|measure| measure.name == name)?;
-        let Quantity::Times(times) = &found.quantity else {
+        let MeasuredValue::Durations(times) = &found.value else {
             return None;
         };
         statistic_of(times, statistic).map(|time| time.as_nanos().into())
     }
 
-    /// The figure that an expectation calls `name`; times in nanoseconds. `None` if it is not known.
+    /// Returns the value of the metric `name`, or `None` if it is unknown. Durations are in nanoseconds.
     #[must_use]
-    pub fn get(&self, name: &str) -> Option<Figure> {
+    pub fn get(&self, name: &str) -> Option<MetricValue> {
         if let Some(known) = COUNTED.iter().find(|known| known.name == name) {
             return (known.read)(self);
         }
         self.measured(name).or_else(|| match name {
             "deliveries" => Some(self.counters.indications.into()),
-            // Of a protocol without rounds of its own, the steps of the books are its rounds.
+            // For a protocol without explicit rounds, each communication step counts as a round, as in textbooks.
             "rounds" => self.steps.map(|steps| u64::from(steps).into()),
             "messages_per_entry" => match self.measured("entries")? {
-                Figure::Whole(entries) => Figure::ratio(self.counters.messages, entries),
-                Figure::Ratio(..) => None,
+                MetricValue::Whole(entries) => MetricValue::ratio(self.counters.messages, entries),
+                MetricValue::Ratio(..) => None,
             },
             _ => None,
         })
     }
 
-    /// The figure that a sentence names.
+    /// Returns the value of the metric that an assertion refers to.
     #[must_use]
-    pub fn figure(&self, term: &Term) -> Option<Figure> {
+    pub fn figure(&self, term: &MetricExpr) -> Option<MetricValue> {
         match (term.statistic, &term.kind) {
             (Some(statistic), _) => self.statistic(&term.metric, statistic),
             (None, Some(kind)) => self.of_kind(&term.metric, kind),
@@ -335,22 +363,22 @@ impl Metrics {
         }
     }
 
-    /// The part of it that is due to messages of one kind, if it is a sum over messages.
+    /// Returns the contribution of one message kind, if the metric is a sum over messages.
     #[must_use]
-    pub fn of_kind(&self, name: &str, kind: &str) -> Option<Figure> {
+    pub fn of_kind(&self, name: &str, kind: &str) -> Option<MetricValue> {
         let known = COUNTED.iter().find(|known| known.name == name)?;
-        Some(known.of_kind?(self.counters.kinds.of(kind)).into())
+        Some(known.of_kind?(self.counters.kinds.get(kind)).into())
     }
 
-    /// All figures by their names in a table, in a fixed order: those of one number, then the statistics of those that have
-    /// many samples, `delivery_latency_ns.p99`.
+    /// Returns all values by column name, in a fixed order: scalar metrics first, then the statistics of sampled
+    /// metrics, such as `delivery_latency_ns.p99`.
     #[must_use]
-    pub fn all(&self) -> Vec<(String, Option<Figure>)> {
+    pub fn all(&self) -> Vec<(String, Option<MetricValue>)> {
         let single = self.single().into_iter();
         let single = single.map(|(name, figure)| (name.to_owned(), figure));
         let sampled = self.sampled().flat_map(|(name, times)| {
             statistics(times)
-                .map(|(statistic, ns)| (format!("{name}.{statistic}"), ns.map(Figure::from)))
+                .map(|(statistic, ns)| (format!("{name}.{statistic}"), ns.map(MetricValue::from)))
         });
         let levels = self.levels.iter().flat_map(|(name, level)| {
             LEVEL_STATISTICS.map(|(word, it)| (format!("{name}.{word}"), of_level(level, it)))
@@ -358,9 +386,9 @@ impl Metrics {
         single.chain(sampled).chain(levels).collect()
     }
 
-    /// The figures of one number by their names in JSON, in a fixed order; `None` is null.
+    /// Returns the scalar metrics by JSON name, in a fixed order. `None` is serialized as null.
     #[must_use]
-    pub fn single(&self) -> Vec<(&'static str, Option<Figure>)> {
+    pub fn single(&self) -> Vec<(&'static str, Option<MetricValue>)> {
         let json = |name| match name {
             "virtual_time" => "virtual_time_ns",
             name => name,
@@ -369,7 +397,7 @@ impl Metrics {
             .iter()
             .map(|known| (json(known.name), (known.read)(self)));
         let numbers = self.of_port.iter();
-        let numbers = numbers.filter(|metric| metric.unit == property::Unit::Number);
+        let numbers = numbers.filter(|metric| metric.kind == property::MetricKind::Number);
         figures
             .chain(numbers.map(|metric| (metric.name, self.get(metric.name))))
             .chain([("pending_max", Some(self.counters.pending_max.into()))])

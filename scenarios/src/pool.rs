@@ -1,4 +1,4 @@
-//! Work on several cores, its results in order.
+//! A thread pool that returns results in task order.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -6,8 +6,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::channel;
 use std::thread;
 
-/// Does the pieces of work 0, 1, .. up to `pieces`, at most `jobs` at a time, each by a worker that may remember the last ones. `take`
-/// gets their results in this order, never in that of completion, and may end it; what has begun then is finished and forgotten.
+/// Runs the tasks `0..pieces` on up to `jobs` workers, each of which may keep state between tasks. `take` receives the
+/// results in task order, not completion order, and can stop early. Tasks already in progress then finish, and their
+/// results are discarded.
 pub(crate) fn in_order<T: Send, W: FnMut(u64) -> T>(
     pieces: u64,
     jobs: usize,
@@ -29,7 +30,7 @@ pub(crate) fn in_order<T: Send, W: FnMut(u64) -> T>(
                     if turns.is_empty() {
                         break;
                     }
-                    // Who stops a search does not wait for the rest of what was taken.
+                    // Skip the rest of the batch once the caller has stopped.
                     let turns = turns.take_while(|_| !stop.load(Ordering::Relaxed));
                     if send.send((first, turns.map(&mut work).collect())).is_err() {
                         break;
@@ -54,8 +55,8 @@ pub(crate) fn in_order<T: Send, W: FnMut(u64) -> T>(
     });
 }
 
-/// How many pieces a worker takes at a time once so many have begun. Who has thousands to do has short ones, which take no longer than
-/// it takes to hand a result over.
+/// Returns the batch size for a worker after `begun` tasks have started. Workloads with thousands of tasks have short
+/// ones, so batching amortizes the cost of passing results between threads.
 fn at_a_time(begun: u64) -> u64 {
     (begun / 64).clamp(1, 64)
 }

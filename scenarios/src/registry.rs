@@ -1,4 +1,4 @@
-//! Which protocols scenarios can name.
+//! The registry of protocols and built-in scenarios.
 
 use std::marker::PhantomData;
 
@@ -6,36 +6,36 @@ use abstractions::link::{AnyFrame, Hop};
 use serde::Deserialize;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::invariant::Invariant;
-use sim_core::kernel::kinds::kinds;
+use sim_core::kernel::message_kinds::message_kinds;
 use sim_core::kernel::port::Req;
-use sim_core::kernel::property::{About as PropertyAbout, End, Metric};
+use sim_core::kernel::property::{Metric, PropertyInfo as PropertyAbout, RunEnd};
 use sim_core::kernel::protocol::Protocol;
-use sim_core::kernel::time::Span;
-use sim_core::sim::{AnyEngine, Verdict};
+use sim_core::kernel::time::SimDuration;
+use sim_core::sim::{AnyEngine, PropertyVerdict};
 
-use crate::family::{Family, judges};
 use crate::format::{
-    About, Beginning, Configured, Entry, FaultFamily, Fields, Mark, MetricAbout, Need, Resilience,
-    Variation,
+    ConfiguredProtocol, FaultFamily, FaultTolerance, Fields, LinkGuarantee, MarkInfo, MetricInfo,
+    ProtocolInfo, RegistryEntry, Template, Variation,
 };
 use crate::library::LibraryFile;
-use crate::recipe::{Recipe, Required};
-use crate::stage::{Experiment, Seen, Watched, stage};
+use crate::port_spec::{PortSpec, property_specs};
+use crate::protocol_spec::{LinkRequirement, ProtocolSpec};
+use crate::stage::{Experiment, RecordedObservation, Watched, stage};
 use crate::{marks, metrics};
 
-/// The protocols that scenarios can name.
+/// The protocols that scenarios can use.
 ///
 /// ```ignore
 /// Registry::new().with::<Flood>().with::<Echo>().and(shipped())
 /// ```
 #[derive(Clone, Default)]
 pub struct Registry {
-    entries: Vec<&'static dyn Entry>,
+    entries: Vec<&'static dyn RegistryEntry>,
     library: Vec<LibraryFile>,
 }
 
 impl Registry {
-    /// None.
+    /// Creates an empty registry.
     #[must_use]
     pub const fn new() -> Registry {
         Registry {
@@ -44,19 +44,19 @@ impl Registry {
         }
     }
 
-    /// These, and the protocol `R`.
+    /// Adds the protocol `R`.
     ///
     /// # Panics
-    /// If its port has a metric of a name that every run has, or two of its properties have one name.
+    /// Panics if a port metric has the same name as a common metric, or if two properties have the same name.
     #[must_use]
-    pub fn with<R: Recipe>(mut self) -> Registry {
+    pub fn with<R: ProtocolSpec>(mut self) -> Registry {
         let entry = &Registered::<R>(PhantomData);
         assert_unambiguous(entry);
         self.entries.push(entry);
         self
     }
 
-    /// These, and those of `others`. Of two protocols of one name, the first is taken; so it is with scenarios.
+    /// Adds the protocols and scenarios of `others`. If names conflict, the existing entry takes precedence.
     #[must_use]
     pub fn and(mut self, others: &Registry) -> Registry {
         self.entries.extend(&others.entries);
@@ -64,28 +64,28 @@ impl Registry {
         self
     }
 
-    /// These, and scenarios that are found by their names.
+    /// Adds built-in scenarios, which can be run by name.
     #[must_use]
     pub fn with_library(mut self, files: &[LibraryFile]) -> Registry {
         self.library.extend(files);
         self
     }
 
-    /// The scenarios that are found by their names, and the graphs beside them.
+    /// Returns the built-in scenarios and the graphs that they reference.
     #[must_use]
     pub fn library(&self) -> &[LibraryFile] {
         &self.library
     }
 
-    /// The protocols, for readers of scenarios.
+    /// Returns the protocols, for the scenario parser.
     #[must_use]
-    pub fn entries(&self) -> &[&'static dyn Entry] {
+    pub fn entries(&self) -> &[&'static dyn RegistryEntry] {
         &self.entries
     }
 
-    /// What can be measured of these protocols. A name that has a meaning at each of two ports is there twice.
+    /// Returns the metrics of all registered protocols. A name that two ports define differently appears twice.
     #[must_use]
-    pub fn metrics(&self) -> Vec<MetricAbout> {
+    pub fn metrics(&self) -> Vec<MetricInfo> {
         let mut of_ports: Vec<Metric> = Vec::new();
         for metric in self.entries.iter().flat_map(|entry| entry.metrics()) {
             if !of_ports.contains(&metric) {
@@ -96,14 +96,14 @@ impl Registry {
     }
 }
 
-/// A name in a scenario means one thing.
-fn assert_unambiguous(entry: &dyn Entry) {
-    let protocol = entry.about().name;
+/// Panics if a metric or property name is ambiguous.
+fn assert_unambiguous(entry: &dyn RegistryEntry) {
+    let protocol = entry.info().name;
     for metric in entry.metrics() {
         let (name, is_taken) = (metric.name, metrics::is_counted(metric.name));
         assert!(
             !is_taken,
-            "{protocol}: every run has a metric `{name}`; call that of the port another name"
+            "{protocol}: `{name}` is a built-in metric; rename the port's metric"
         );
     }
     let mut known: Vec<PropertyAbout> = Vec::new();
@@ -111,22 +111,22 @@ fn assert_unambiguous(entry: &dyn Entry) {
         let other = known.iter().find(|other| other.name == about.name);
         assert!(
             other.is_none(),
-            "{protocol}: two properties are called `{}`; call one another name",
+            "{protocol}: two properties are named `{}`; rename one of them",
             about.name
         );
         known.push(about);
     }
 }
 
-/// A recipe as an entry of a registry.
+/// The registry entry for a [`ProtocolSpec`].
 struct Registered<R>(PhantomData<fn() -> R>);
 
-impl<R: Recipe> Entry for Registered<R> {
-    fn about(&self) -> &About {
+impl<R: ProtocolSpec> RegistryEntry for Registered<R> {
+    fn info(&self) -> &ProtocolInfo {
         &R::ABOUT
     }
 
-    fn needs(&self) -> Need {
+    fn required_links(&self) -> LinkGuarantee {
         R::Links::NEED
     }
 
@@ -134,23 +134,23 @@ impl<R: Recipe> Entry for Registered<R> {
         properties::<R>()
     }
 
-    fn promises(&self, property: &str) -> bool {
+    fn guarantees(&self, property: &str) -> bool {
         R::Port::promises(property) && !R::NOT_PROMISED.contains(&property)
     }
 
-    fn beginning(&self) -> Beginning {
-        R::BEGINNING
+    fn template(&self) -> Template {
+        R::TEMPLATE
     }
 
     fn metrics(&self) -> Vec<Metric> {
         measured::<R>()
     }
 
-    fn marks(&self) -> &'static [Mark] {
+    fn marks(&self) -> &'static [MarkInfo] {
         R::MARKS
     }
 
-    fn read(&self, args: &mut Fields<'_>) -> Box<dyn Configured> {
+    fn read(&self, args: &mut Fields<'_>) -> Box<dyn ConfiguredProtocol> {
         Box::new(ConfiguredRecipe {
             recipe: R::read(args),
             requests: Vec::new(),
@@ -158,70 +158,70 @@ impl<R: Recipe> Entry for Registered<R> {
     }
 }
 
-/// A recipe that a scenario has chosen, with what its workload asks.
+/// A configured protocol and the requests of its workload.
 #[derive(Debug)]
-struct ConfiguredRecipe<R: Recipe> {
+struct ConfiguredRecipe<R: ProtocolSpec> {
     recipe: R,
     requests: Vec<Req<R::Port>>,
 }
 
-/// What can be asked of a protocol: what its port promises, then the invariants of its layers. Of a layer that it has twice they
-/// are one.
-fn properties<R: Recipe>() -> Vec<PropertyAbout> {
-    fn invariants<R: Recipe, P: Protocol>(_: fn(R, NodeId) -> P) -> Vec<Invariant> {
+/// Returns a protocol's properties: those of its port, then the invariants of its layers. A layer that appears twice
+/// contributes its invariants once.
+fn properties<R: ProtocolSpec>() -> Vec<PropertyAbout> {
+    fn invariants<R: ProtocolSpec, P: Protocol>(_: fn(R, NodeId) -> P) -> Vec<Invariant> {
         P::invariants()
     }
     with_invariants(judged::<R::Port>(), &invariants(R::layers))
 }
 
-/// What is promised at a port.
-fn judged<P: Family>() -> Vec<PropertyAbout> {
-    let judges = judges::<P>().into_iter();
+/// Returns the properties of a port.
+fn judged<P: PortSpec>() -> Vec<PropertyAbout> {
+    let judges = property_specs::<P>().into_iter();
     judges.map(|judge| judge.about).collect()
 }
 
 fn with_invariants(mut all: Vec<PropertyAbout>, invariants: &[Invariant]) -> Vec<PropertyAbout> {
     let of_port = all.len();
     for invariant in invariants {
-        if !all[of_port..].contains(&invariant.about) {
-            all.push(invariant.about);
+        if !all[of_port..].contains(&invariant.info) {
+            all.push(invariant.info);
         }
     }
     all
 }
 
-/// What is measured at the port of a protocol, and what that tells itself.
-fn measured<R: Recipe>() -> Vec<Metric> {
-    [&measured_at::<R::Port>()[..], R::LEVELS].concat()
+/// Returns the metrics of a protocol's port and the protocol's gauges.
+fn measured<R: ProtocolSpec>() -> Vec<Metric> {
+    [&measured_at::<R::Port>()[..], R::GAUGES].concat()
 }
 
-fn measured_at<P: Family>() -> Vec<Metric> {
+fn measured_at<P: PortSpec>() -> Vec<Metric> {
     let observers = P::observers().into_iter();
     let metrics = observers.flat_map(|observer| observer.metrics).copied();
     let deliveries = P::DELIVERS.then_some(metrics::DELIVERIES);
     deliveries.into_iter().chain(metrics).collect()
 }
 
-// What follows is compiled once, and not for every protocol.
+// The functions below are not generic, so they are compiled once instead of once per protocol.
 
 fn names<T>(all: &[T], name: fn(&T) -> &'static str) -> Vec<&'static str> {
     all.iter().map(name).collect()
 }
 
-/// The kinds of the messages that built links send of their own, and that of their frames if the message inside is of none.
+/// Returns the kinds of the link layers' own messages, plus the kind of their frames if the payload has no kind.
 fn kinds_of_links(carry_unnamed: bool) -> Option<Vec<&'static str>> {
     #[derive(Deserialize)]
     struct Named;
 
     if carry_unnamed {
-        return kinds::<Hop<AnyFrame<()>>>();
+        return message_kinds::<Hop<AnyFrame<()>>>();
     }
-    let mut all = kinds::<Hop<AnyFrame<Named>>>()?;
+    let mut all = message_kinds::<Hop<AnyFrame<Named>>>()?;
     all.retain(|kind| *kind != "Named");
     Some(all)
 }
 
-/// These, and what is new of `others`.
+/// Appends the items of `others` that are not already in `all`.
 fn together(mut all: Vec<&'static str>, others: Vec<&'static str>) -> Vec<&'static str> {
     for one in others {
         if !all.contains(&one) {
@@ -231,8 +231,8 @@ fn together(mut all: Vec<&'static str>, others: Vec<&'static str>) -> Vec<&'stat
     all
 }
 
-impl<R: Recipe> Configured for ConfiguredRecipe<R> {
-    fn operation(&mut self, operation: &mut Fields<'_>) -> bool {
+impl<R: ProtocolSpec> ConfiguredProtocol for ConfiguredRecipe<R> {
+    fn read_operation(&mut self, operation: &mut Fields<'_>) -> bool {
         let request = R::Port::read(operation);
         if let Some(request) = request.as_ref().filter(|_| !operation.describing()) {
             self.recipe.check(operation, request);
@@ -251,11 +251,11 @@ impl<R: Recipe> Configured for ConfiguredRecipe<R> {
     }
 
     fn invariants(&self) -> Vec<&'static str> {
-        let all = &properties::<R>()[judges::<R::Port>().len()..];
+        let all = &properties::<R>()[property_specs::<R::Port>().len()..];
         names(all, |about| about.name)
     }
 
-    fn between(&self) -> &'static [&'static str] {
+    fn cross_node_properties(&self) -> &'static [&'static str] {
         R::Port::BETWEEN_PROCESSES
     }
 
@@ -263,17 +263,17 @@ impl<R: Recipe> Configured for ConfiguredRecipe<R> {
         measured::<R>()
     }
 
-    fn kinds(&self) -> Option<Vec<&'static str>> {
-        let own = kinds::<R::Message>()?;
+    fn message_kinds(&self) -> Option<Vec<&'static str>> {
+        let own = message_kinds::<R::Message>()?;
         let links = kinds_of_links(own.is_empty())?;
         Some(together(own, links))
     }
 
-    fn bears(&self, nodes: u32) -> Option<Resilience> {
-        self.recipe.bears(nodes)
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+        self.recipe.fault_tolerance(nodes)
     }
 
-    fn warning(&self, name: &str) -> Option<&'static Mark> {
+    fn warning(&self, name: &str) -> Option<&'static MarkInfo> {
         let mark = R::MARKS.iter().find(|mark| mark.name == name)?;
         R::WARNINGS.contains(&name).then_some(mark)
     }
@@ -290,15 +290,15 @@ impl<R: Recipe> Configured for ConfiguredRecipe<R> {
         self.recipe.sample_operations(&self.requests)
     }
 
-    fn while_calm(&self) -> &'static [&'static str] {
-        R::WHILE_CALM
+    fn fault_free_only(&self) -> &'static [&'static str] {
+        R::FAULT_FREE_ONLY
     }
 
-    fn period(&self) -> Option<Span> {
+    fn period(&self) -> Option<SimDuration> {
         self.recipe.period()
     }
 
-    fn takes_requests(&self, node: NodeId) -> bool {
+    fn accepts_requests(&self, node: NodeId) -> bool {
         self.recipe.takes_requests(node)
     }
 
@@ -306,7 +306,7 @@ impl<R: Recipe> Configured for ConfiguredRecipe<R> {
         self.recipe.role(node)
     }
 
-    fn costs_as_stated(&self, node: NodeId) -> bool {
+    fn has_documented_cost(&self, node: NodeId) -> bool {
         self.recipe.costs_as_stated(node)
     }
 
@@ -314,11 +314,16 @@ impl<R: Recipe> Configured for ConfiguredRecipe<R> {
         names(&[R::MARKS, marks::COMMON].concat(), |mark| mark.name)
     }
 
-    fn stage<'s>(&self, experiment: Experiment) -> Box<AnyEngine<'s>> {
+    fn build_engine<'s>(&self, experiment: Experiment) -> Box<AnyEngine<'s>> {
         stage(&self.recipe, &self.requests, experiment)
     }
 
-    fn judge(&self, watched: &Watched, seen: &[Seen], end: &End) -> Vec<Verdict> {
-        watched.judge::<R::Port>(seen, end)
+    fn check(
+        &self,
+        watched: &Watched,
+        seen: &[RecordedObservation],
+        end: &RunEnd,
+    ) -> Vec<PropertyVerdict> {
+        watched.check_history::<R::Port>(seen, end)
     }
 }

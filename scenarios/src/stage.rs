@@ -1,5 +1,4 @@
-//! Processes of any protocol, ready to run: what a scenario says of them, without the scenario, meets the type of the protocol
-//! here, and is an engine without that type afterwards.
+//! Builds a type-erased engine from a concrete protocol type and the protocol-independent configuration of a scenario.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -7,143 +6,144 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::rc::Rc;
 
-use abstractions::byzantine::{Behaviour, Byzantine};
-use abstractions::link::{AnyLink, Keyring, LinkChoice, Ttl};
+use abstractions::byzantine::{Byzantine, ByzantineBehavior};
+use abstractions::link::{AnyLink, Keyring, LinkConfig, Ttl};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::port::{Port, Req};
 use sim_core::kernel::property::{
-    Among, End, Fact, Finding, Metric, Moment, Most, Property, ReportExemptions, Violation,
+    CheckResult, ExcludeNodes, Metric, Moment, MostNodes, Observation, Property, ReportExemptions,
+    RunEnd, Violation,
 };
 use sim_core::kernel::protocol::{Node, Protocol};
-use sim_core::kernel::time::{SimTime, Span};
+use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::kernel::wire;
-use sim_core::sim::{AnyEngine, Job, Part, Setup, Sim, Verdict};
+use sim_core::sim::{AnyEngine, InstanceConfig, Job, PropertyVerdict, Setup, Sim};
 
-use crate::family::{Family, judges};
-use crate::recipe::Recipe;
+use crate::port_spec::{PortSpec, property_specs};
+use crate::protocol_spec::ProtocolSpec;
 
-/// Deals the keys of each process.
+/// A function that returns the keyring of each node.
 pub type Keys = Rc<dyn Fn(NodeId) -> Keyring>;
 
-/// All that there is to know of a cluster besides its protocol.
+/// The configuration of a cluster, excluding its protocol.
 pub struct Experiment {
     /// Network, faults and limits.
     pub setup: Setup,
-    /// What processes do that are Byzantine some time, in the order of the bits.
-    pub behaviours: BTreeMap<NodeId, Vec<Behaviour>>,
-    /// What lies between the protocol and the network.
+    /// The behaviors of each node that becomes Byzantine during the run, in bitmask order.
+    pub behaviours: BTreeMap<NodeId, Vec<ByzantineBehavior>>,
+    /// The layers between the protocol and the network.
     pub links: Links,
     /// Whether a message can reach the protocol more than once.
     pub may_duplicate: bool,
-    /// The keys of each process.
+    /// The keyring of each node.
     pub keys: Keys,
-    /// What is asked of whom: operations of the protocol, by their places.
+    /// The workload. Jobs refer to the protocol's operations by index.
     pub jobs: Vec<ScheduledJob>,
-    /// What is judged and measured.
+    /// The properties to check and the metrics to collect.
     pub watched: Watched,
-    /// Which part of it lives here, in real time; `None` for a simulation.
-    pub part: Option<Part>,
-    /// Is shown all that properties are shown.
-    pub witness: Option<Witnessed>,
-    /// Receives the end of the run, if there is a witness.
-    pub witnessed_end: Rc<RefCell<Option<End>>>,
+    /// The part of the cluster that this instance runs in real time. `None` for a simulation.
+    pub part: Option<InstanceConfig>,
+    /// If set, the history in which to record every observation passed to the checkers.
+    pub witness: Option<SharedHistory>,
+    /// The end of the run, which is stored here if `history` is set.
+    pub witnessed_end: Rc<RefCell<Option<RunEnd>>>,
 }
 
-/// A job of a workload.
+/// A workload job.
 pub struct ScheduledJob {
-    /// The operation, by its place, and when and whom it is asked.
+    /// The operation's index, its schedule and its target nodes.
     pub job: Job<usize>,
-    /// What is repeated says each time which time it is.
+    /// Whether each repetition includes its sequence number in the payload.
     pub numbered: bool,
 }
 
-/// What is judged and measured at the port of a protocol.
+/// The properties and metrics requested at a protocol's port.
 #[derive(Clone)]
 pub struct Watched {
-    /// The properties.
-    pub properties: Vec<Asked>,
-    /// The metrics that somebody asks for.
+    /// The properties to check.
+    pub properties: Vec<RequestedProperty>,
+    /// The metrics to collect.
     pub metrics: Vec<&'static str>,
-    /// Some of them are quantities that the protocol tells as they rise and fall.
+    /// Whether any requested metric is a gauge.
     pub levels: bool,
-    /// Somebody asks what nodes remember.
+    /// Whether the memory metric is requested.
     pub memory: bool,
     /// The overlay of the cluster.
     pub overlay: Overlay,
-    /// How long a round of the protocol takes, if it goes by rounds.
-    pub period: Option<Span>,
+    /// The round duration of a round-based protocol.
+    pub period: Option<SimDuration>,
 }
 
-/// A property that is asked of a run.
+/// A property to check in a run.
 #[derive(Clone, Debug)]
-pub struct Asked {
-    /// Its name.
+pub struct RequestedProperty {
+    /// The property's name.
     pub name: String,
-    /// How long it may be owed.
-    pub within: Span,
-    /// Of which processes.
-    pub whom: Whom,
+    /// The deadline for pending liveness obligations.
+    pub within: SimDuration,
+    /// The nodes to which the property applies.
+    pub whom: NodeScope,
 }
 
-/// Of which processes a property is asked.
+/// The nodes to which a property applies.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Whom {
-    /// Of all.
+pub enum NodeScope {
+    /// All nodes.
     All,
-    /// Of these, ascending.
+    /// The listed nodes, in ascending order.
     Only(Vec<NodeId>),
-    /// Of so many thousandths of them, whichever they are.
+    /// Any subset of at least this size, in thousandths of all nodes.
     Most(u32),
 }
 
-/// What lies between a protocol and the network.
+/// The layers between a protocol and the network.
 #[derive(Clone, Copy, Debug)]
 pub struct Links {
-    /// The link between two processes.
-    pub link: LinkChoice,
-    /// Messages are flooded so far; `None`: they go to neighbours.
+    /// The point-to-point link.
+    pub link: LinkConfig,
+    /// The TTL for flooding. If `None`, messages go only to neighbors.
     pub flooding: Option<Ttl>,
 }
 
-/// One fact that a part of a cluster saw at the edge of its port, with what passed through it in bytes.
+/// An observation recorded at the port by one instance of a real-time cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Seen {
-    /// When, and its event.
+pub struct RecordedObservation {
+    /// The time and event of the observation.
     pub moment: Moment,
-    /// What.
-    pub fact: SeenFact,
+    /// The observation, with its payload encoded.
+    pub fact: EncodedObservation,
 }
 
-/// As [`Fact`], without types.
+/// A type-erased [`Observation`] with encoded payloads.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum SeenFact {
-    /// A process was asked for something.
+pub enum EncodedObservation {
+    /// A node received a request.
     Requested(NodeId, Vec<u8>),
-    /// A process said something.
+    /// A node emitted an indication.
     Indicated(NodeId, Vec<u8>),
-    /// A process is no member of the group.
+    /// A node is not a member of the group.
     Away(NodeId),
-    /// A process crashed, or is away.
+    /// A node crashed or left the group.
     Crashed(NodeId),
-    /// A process recovered.
+    /// A node recovered.
     Recovered(NodeId),
-    /// A process began to deviate from its algorithm.
+    /// A node became Byzantine.
     Failed(NodeId),
     /// A node omitted a message for the first time.
     Omitted(NodeId),
     /// A temporary fault fired, and lasts until this time.
     Disrupted(SimTime),
-    /// A partition healed, or a pause was over.
+    /// A partition healed or a pause ended.
     Healed,
 }
 
-/// What a part saw, as it goes on.
-pub type Witnessed = Rc<RefCell<Vec<Seen>>>;
+/// The observations that an instance has recorded so far.
+pub type SharedHistory = Rc<RefCell<Vec<RecordedObservation>>>;
 
-/// Puts the layers of a protocol on their links, and gives the cluster its workload and its properties. Whoever may turn
-/// Byzantine does so above the links: it owns its keys.
-pub(crate) fn stage<'s, R: Recipe>(
+/// Stacks a protocol's layers on the links and attaches the workload and checkers. Byzantine behavior is injected above
+/// the links, because a Byzantine node holds its own keys.
+pub(crate) fn stage<'s, R: ProtocolSpec>(
     recipe: &R,
     requests: &[Req<R::Port>],
     mut experiment: Experiment,
@@ -172,7 +172,7 @@ pub(crate) fn stage<'s, R: Recipe>(
     })
 }
 
-fn start<'s, N: Node<Offers: Family>>(
+fn start<'s, N: Node<Offers: PortSpec>>(
     experiment: Experiment,
     requests: &[Req<N::Offers>],
     program: impl Fn(NodeId) -> N + 'static,
@@ -188,12 +188,12 @@ fn start<'s, N: Node<Offers: Family>>(
     } = experiment;
     let mut sim = match part {
         None => Sim::new(setup, program),
-        Some(part) => Sim::live(setup, part, program),
+        Some(part) => Sim::real_time(setup, part, program),
     };
     for ScheduledJob { job, numbered } in jobs {
-        sim.job(Job {
+        sim.add_job(Job {
             request: requests[job.request].clone(),
-            again: if numbered {
+            nth_request: if numbered {
                 N::Offers::again
             } else {
                 |request, _| request.clone()
@@ -209,46 +209,46 @@ fn start<'s, N: Node<Offers: Family>>(
             Watching::Figures(property) => sim.measure(property),
             Watching::State(name) => {
                 let is_there = sim.watch_invariant(name);
-                assert!(
-                    is_there,
-                    "the invariants of a protocol that was read are there"
-                );
+                assert!(is_there, "the parser has validated the invariant names");
             }
         }
     }
     if watched.levels {
-        sim.watch_levels();
+        sim.watch_gauges();
     }
     if watched.memory {
         sim.watch_memory();
     }
     if let Some(witness) = witness {
-        sim.watch(Box::new(Witness(witness, witnessed_end)), Span::ZERO);
+        sim.watch(
+            Box::new(HistoryRecorder(witness, witnessed_end)),
+            SimDuration::ZERO,
+        );
     }
-    sim.erased()
+    sim.into_erased()
 }
 
-/// Who watches a run.
+/// A checker or observer attached to a run.
 enum Watching<'w, P: Port> {
-    /// A property of its port, and how long it may be owed.
-    Port(Box<dyn Property<P>>, Span),
-    /// Somebody at its port who finds figures.
+    /// A checker for a port property, with its liveness deadline.
+    Port(Box<dyn Property<P>>, SimDuration),
+    /// An observer that computes metrics at the port.
     Figures(Box<dyn Property<P>>),
-    /// The invariant of this name, about the state of its processes.
+    /// The named invariant over node states.
     State(&'w str),
 }
 
 impl Watched {
-    /// Who judges a run, in the order of the properties; behind them those who measure what is asked for.
-    fn watching<P: Family>(&self) -> Vec<Watching<'_, P>> {
-        let (known, overlay) = (judges::<P>(), &self.overlay);
+    /// Returns the checkers in property order, followed by the observers for the requested metrics.
+    fn watching<P: PortSpec>(&self) -> Vec<Watching<'_, P>> {
+        let (known, overlay) = (property_specs::<P>(), &self.overlay);
         let is_asked = |metric: &Metric| self.metrics.contains(&metric.name);
         let observers = P::observers().into_iter();
         let observers = observers
             .filter(|observer| observer.metrics.iter().any(is_asked))
             .map(|observer| Watching::Figures((observer.observer)(overlay, self.period)));
         let judged = self.properties.iter().map(|asked| {
-            let Asked { name, within, whom } = asked;
+            let RequestedProperty { name, within, whom } = asked;
             let Some(judge) = known.iter().find(|judge| judge.about.name == name) else {
                 return Watching::State(name);
             };
@@ -256,16 +256,19 @@ impl Watched {
                 Box::new(ReportExemptions::new((judge.checker)(overlay)));
             Watching::Port(
                 match whom {
-                    Whom::All => property,
-                    Whom::Most(permille) => {
+                    NodeScope::All => property,
+                    NodeScope::Most(permille) => {
                         let nodes = u64::from(overlay.nodes());
                         let spared = nodes * u64::from(1_000 - permille) / 1_000;
-                        Box::new(Most::new(property, usize::try_from(spared).unwrap_or(0)))
+                        Box::new(MostNodes::new(
+                            property,
+                            usize::try_from(spared).unwrap_or(0),
+                        ))
                     }
-                    Whom::Only(some) => {
+                    NodeScope::Only(some) => {
                         let all = (0..overlay.nodes()).map(NodeId);
                         let others = all.filter(|node| some.binary_search(node).is_err());
-                        Box::new(Among::new(property, others.collect()))
+                        Box::new(ExcludeNodes::new(property, others.collect()))
                     }
                 },
                 *within,
@@ -274,95 +277,113 @@ impl Watched {
         judged.chain(observers).collect()
     }
 
-    /// Judges what was seen of a run that is over.
-    pub(crate) fn judge<P: Family>(&self, seen: &[Seen], end: &End) -> Vec<Verdict> {
+    /// Checks the recorded history of a finished run.
+    pub(crate) fn check_history<P: PortSpec>(
+        &self,
+        seen: &[RecordedObservation],
+        end: &RunEnd,
+    ) -> Vec<PropertyVerdict> {
         let verdict = |watching: Watching<'_, P>| {
             let (mut property, within) = match watching {
                 Watching::Port(property, within) => (property, within),
-                Watching::Figures(property) => (property, Span::MAX),
+                Watching::Figures(property) => (property, SimDuration::MAX),
                 Watching::State(_) => {
                     let why =
-                        "not judged: the states of nodes that lived apart were never seen together";
-                    return Verdict {
-                        finding: Finding::Pending(why.to_owned()),
-                        broken: None,
-                        took: None,
+                        "not checked: nodes in separate processes have no global state snapshot";
+                    return PropertyVerdict {
+                        result: CheckResult::Pending(why.to_owned()),
+                        violated_at: None,
+                        recovery_time: None,
                     };
                 }
             };
-            for Seen { moment, fact } in seen {
+            for RecordedObservation { moment, fact } in seen {
                 if let Some(Err(violation)) = show(&mut *property, *moment, fact) {
-                    return Verdict {
-                        finding: Finding::Violated(violation),
-                        broken: Some(*moment),
-                        took: None,
+                    return PropertyVerdict {
+                        result: CheckResult::Violated(violation),
+                        violated_at: Some(*moment),
+                        recovery_time: None,
                     };
                 }
             }
-            let end = End {
+            let end = RunEnd {
                 within,
                 ..end.clone()
             };
-            Verdict::of(&mut *property, &end)
+            PropertyVerdict::from_property(&mut *property, &end)
         };
         self.watching().into_iter().map(verdict).collect()
     }
 }
 
-/// A property that holds of everything, and remembers it.
+/// A property that always holds and records every observation.
 #[derive(Clone)]
-struct Witness(Witnessed, Rc<RefCell<Option<End>>>);
+struct HistoryRecorder(SharedHistory, Rc<RefCell<Option<RunEnd>>>);
 
 /// The history belongs to the caller, so it does not count against the memory limit.
-impl Hash for Witness {
+impl Hash for HistoryRecorder {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-impl<P: Port> Property<P> for Witness {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, P>) -> Result<(), Violation> {
+impl<P: Port> Property<P> for HistoryRecorder {
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, P>) -> Result<(), Violation> {
         let fact = match fact {
-            Fact::Requested(node, request) => SeenFact::Requested(*node, wire::encode(request)),
-            Fact::Indicated(node, said) => SeenFact::Indicated(*node, wire::encode(said)),
-            Fact::Away(node) => SeenFact::Away(*node),
-            Fact::Crashed(node) => SeenFact::Crashed(*node),
-            Fact::Recovered(node) => SeenFact::Recovered(*node),
-            Fact::Failed(node) => SeenFact::Failed(*node),
-            Fact::Omitted(node) => SeenFact::Omitted(*node),
-            Fact::Disrupted(until) => SeenFact::Disrupted(*until),
-            Fact::Healed => SeenFact::Healed,
-            // Who notes everything is asked of all.
-            Fact::Excused(_) => return Ok(()),
+            Observation::Requested(node, request) => {
+                EncodedObservation::Requested(*node, wire::encode(request))
+            }
+            Observation::Indicated(node, said) => {
+                EncodedObservation::Indicated(*node, wire::encode(said))
+            }
+            Observation::Away(node) => EncodedObservation::Away(*node),
+            Observation::Crashed(node) => EncodedObservation::Crashed(*node),
+            Observation::Recovered(node) => EncodedObservation::Recovered(*node),
+            Observation::Byzantine(node) => EncodedObservation::Failed(*node),
+            Observation::Omitted(node) => EncodedObservation::Omitted(*node),
+            Observation::Disrupted(until) => EncodedObservation::Disrupted(*until),
+            Observation::Healed => EncodedObservation::Healed,
+            // The recorder applies to all nodes, so none is excluded.
+            Observation::Excluded(_) => return Ok(()),
         };
-        self.0.borrow_mut().push(Seen { moment, fact });
+        self.0
+            .borrow_mut()
+            .push(RecordedObservation { moment, fact });
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
         self.1.replace(Some(end.clone()));
-        Finding::NotExercised
+        CheckResult::NotExercised
     }
 }
 
-/// Shows one fact; `None` if its bytes mean nothing to this port.
+/// Decodes an observation and passes it on. Returns `None` if the payload is invalid for this port.
 fn show<P: Port>(
     property: &mut dyn Property<P>,
     moment: Moment,
-    fact: &SeenFact,
+    fact: &EncodedObservation,
 ) -> Option<Result<(), Violation>> {
     Some(match fact {
-        SeenFact::Requested(node, bytes) => {
-            property.see(moment, &Fact::Requested(*node, &wire::decode(bytes)?))
+        EncodedObservation::Requested(node, bytes) => property.observe(
+            moment,
+            &Observation::Requested(*node, &wire::decode(bytes)?),
+        ),
+        EncodedObservation::Indicated(node, bytes) => property.observe(
+            moment,
+            &Observation::Indicated(*node, &wire::decode(bytes)?),
+        ),
+        EncodedObservation::Away(node) => property.observe(moment, &Observation::Away(*node)),
+        EncodedObservation::Crashed(node) => property.observe(moment, &Observation::Crashed(*node)),
+        EncodedObservation::Recovered(node) => {
+            property.observe(moment, &Observation::Recovered(*node))
         }
-        SeenFact::Indicated(node, bytes) => {
-            property.see(moment, &Fact::Indicated(*node, &wire::decode(bytes)?))
+        EncodedObservation::Failed(node) => {
+            property.observe(moment, &Observation::Byzantine(*node))
         }
-        SeenFact::Away(node) => property.see(moment, &Fact::Away(*node)),
-        SeenFact::Crashed(node) => property.see(moment, &Fact::Crashed(*node)),
-        SeenFact::Recovered(node) => property.see(moment, &Fact::Recovered(*node)),
-        SeenFact::Failed(node) => property.see(moment, &Fact::Failed(*node)),
-        SeenFact::Omitted(node) => property.see(moment, &Fact::Omitted(*node)),
-        SeenFact::Disrupted(until) => property.see(moment, &Fact::Disrupted(*until)),
-        SeenFact::Healed => property.see(moment, &Fact::Healed),
+        EncodedObservation::Omitted(node) => property.observe(moment, &Observation::Omitted(*node)),
+        EncodedObservation::Disrupted(until) => {
+            property.observe(moment, &Observation::Disrupted(*until))
+        }
+        EncodedObservation::Healed => property.observe(moment, &Observation::Healed),
     })
 }
 

@@ -1,7 +1,7 @@
-//! Snapshot tests of scenarios, for any crate, in three lines.
+//! Snapshot testing of scenarios, usable from any crate.
 //!
 //! ```no_run
-//! # // The macros of `insta` read their own files; this shows the three lines.
+//! # // Stub out the `insta` macro, which would read snapshot files.
 //! # macro_rules! assert_snapshot { ($name:expr, $text:expr) => { let _ = ($name, $text); } }
 //! # let registry = scenarios::registry::Registry::new();
 //! for run in scenarios::testing::runs(&registry, "scenarios/multicast/eager.ron") {
@@ -12,24 +12,24 @@
 use std::fs;
 use std::path::Path;
 
-use sim_core::trace::{fingerprint_text, text};
+use sim_core::trace::{format_fingerprint, text};
 
 use crate::format::{Look, Overrides, Scenario, Severity, Sources, human, read};
 use crate::registry::Registry;
-use crate::run::{Options, Run, Verdict, run};
+use crate::run::{Run, RunOptions, Verdict, run};
 
-/// Longest trace that a snapshot holds whole, in lines.
+/// Maximum number of trace lines that a snapshot includes in full.
 const WHOLE_MAX: usize = 300;
-/// How much of a longer one it shows at either end.
+/// Number of lines kept at each end of a longer trace.
 const ENDS: usize = 20;
 
-/// More nodes than this, and a scenario is run in release builds only.
+/// The node count above which a scenario runs only in release builds.
 pub const LARGE: u32 = 20_000;
 
-/// Is the scenario of a file too large to be run by every test that runs the library? The release suite runs it.
+/// Returns whether a scenario file is too large for the regular library tests. The release suite runs such scenarios.
 ///
 /// # Panics
-/// If the file cannot be read or is not a scenario of these protocols.
+/// Panics if the file cannot be read or is not a valid scenario for these protocols.
 #[must_use]
 pub fn is_large(registry: &Registry, path: impl AsRef<Path>) -> bool {
     let path = path.as_ref();
@@ -40,25 +40,28 @@ pub fn is_large(registry: &Registry, path: impl AsRef<Path>) -> bool {
     let reading = read(&sources, file, &Overrides::default(), registry.entries());
     let scenario = reading.scenario;
     scenario
-        .unwrap_or_else(|| panic!("{}: {:?}", path.display(), reading.problems))
+        .unwrap_or_else(|| panic!("{}: {:?}", path.display(), reading.diagnostics))
         .nodes
         > LARGE
 }
 
-/// A scenario or one of its variants, run and judged.
+/// The checked run of a scenario or one of its variants.
 #[derive(Debug)]
 pub struct Tested {
     scenario: Scenario,
     run: Run,
 }
 
-/// Runs the scenario of a file and all its variants, with the protocols of `registry`; of a folder those of all its files, by
-/// their names.
+/// Runs a scenario file and all its variants with the protocols in `registry`. Given a directory, runs all its scenario
+/// files in name order.
 ///
 /// # Panics
-/// If a file cannot be read, is not a scenario, or an expectation breaks; the text says why.
+/// Panics if a file cannot be read or is invalid, or if an assertion fails.
 #[must_use]
-#[expect(clippy::disallowed_methods, reason = "what is found is sorted")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the entries are sorted afterward"
+)]
 pub fn runs(registry: &Registry, path: impl AsRef<Path>) -> Vec<Tested> {
     let path = path.as_ref();
     let Ok(entries) = fs::read_dir(path) else {
@@ -94,7 +97,7 @@ fn runs_of_file(registry: &Registry, path: &Path) -> Vec<Tested> {
         };
         let reading = read(&sources, file, &overrides, registry.entries());
         let errors = reading
-            .problems
+            .diagnostics
             .iter()
             .filter(|problem| problem.severity == Severity::Error);
         let errors: Vec<String> = errors
@@ -103,20 +106,20 @@ fn runs_of_file(registry: &Registry, path: &Path) -> Vec<Tested> {
         let Some(scenario) = reading.scenario else {
             panic!("{}", errors.join("\n"))
         };
-        let run = run(&scenario, Options::default());
+        let run = run(&scenario, RunOptions::default());
         assert!(run.verdict == Verdict::Pass, "{}", report(&scenario, &run));
         Tested { scenario, run }
     })
     .collect()
 }
 
-/// Why a run did not pass.
+/// Describes why a run failed.
 fn report(scenario: &Scenario, run: &Run) -> String {
     let mut report = format!(
         "{}, seed {}: {}\n",
         scenario.name,
         scenario.seed,
-        run.verdict.word()
+        run.verdict.as_str()
     );
     if let Some(panicked) = &run.panicked {
         report.push_str(&format!(
@@ -124,12 +127,16 @@ fn report(scenario: &Scenario, run: &Run) -> String {
             panicked.at.event, panicked.message
         ));
     }
-    for finding in run.findings.iter().filter(|finding| !finding.is_fine()) {
-        report.push_str(&format!("  {}   {}\n", finding.sentence, finding.said));
+    for finding in run
+        .assertions
+        .iter()
+        .filter(|finding| !finding.is_as_expected())
+    {
+        report.push_str(&format!("  {}   {}\n", finding.text, finding.detail));
         if let Some(violation) = &finding.violation {
-            report.push_str(&format!("    {}\n", violation.what));
+            report.push_str(&format!("    {}\n", violation.message));
         }
-        for reason in &finding.why {
+        for reason in &finding.explanation {
             report.push_str(&format!("      {}\n", reason.text));
         }
     }
@@ -137,25 +144,26 @@ fn report(scenario: &Scenario, run: &Run) -> String {
 }
 
 impl Tested {
-    /// Scenario and variant: the name of the snapshot.
+    /// Returns the snapshot name, which identifies the scenario and variant.
     #[must_use]
     pub fn title(&self) -> &str {
         &self.scenario.name
     }
 
-    /// The scenario.
+    /// Returns the scenario.
     #[must_use]
     pub const fn scenario(&self) -> &Scenario {
         &self.scenario
     }
 
-    /// The run.
+    /// Returns the run.
     #[must_use]
     pub const fn run(&self) -> &Run {
         &self.run
     }
 
-    /// What a snapshot holds: a line of figures, the fingerprint, and the trace (of a long one both ends).
+    /// Returns the snapshot: a line of metrics, the fingerprint and the trace. A long trace is reduced to its start and
+    /// end.
     #[must_use]
     pub fn snapshot(&self) -> String {
         let Run {
@@ -172,7 +180,7 @@ impl Tested {
             metrics.counters.messages,
             metrics.counters.messages_with_self,
             metrics.counters.indications,
-            fingerprint_text(*fingerprint),
+            format_fingerprint(*fingerprint),
         );
         let Some(trace) = trace else { return shown };
         let all = text::render(trace);

@@ -1,4 +1,4 @@
-//! `BestEffortMulticast`: send to everybody, once.
+//! `BestEffortMulticast`: best-effort broadcast that sends each message once to every node.
 
 use protocols::multicast::{Basic, BestEffort, Multicast};
 use sim_core::kernel::id::NodeId;
@@ -6,19 +6,19 @@ use sim_core::kernel::port::{Link, Perfect};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 
-use scenarios::format::{About, Cost, Fields, Messages};
-use scenarios::recipe::Recipe;
+use scenarios::format::{Fields, MessageComplexity, MessageCost, ProtocolInfo};
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// It has no parameters.
+/// The `BestEffortMulticast` protocol, which has no parameters.
 #[derive(Clone, Copy, Debug)]
 pub struct BestEffortMulticast;
 
-impl Recipe for BestEffortMulticast {
-    const ABOUT: About = About {
+impl ProtocolSpec for BestEffortMulticast {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "BestEffortMulticast",
-        what: "send to everybody, once",
-        messages: Messages::Exactly(&[Cost {
-            form: "",
+        description: "best-effort broadcast: send to every node once",
+        messages: MessageComplexity::Exact(&[MessageCost {
+            arguments: "",
             net: "n-1",
             with_self: "n",
             steps: "1",

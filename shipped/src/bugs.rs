@@ -1,133 +1,133 @@
-//! What the mistakes mean that a protocol can be told to make (`bug: ..`), for `stormglass explain`.
+//! Descriptions of the bugs that a scenario can plant in a protocol with `bug: ..`, for `stormglass explain`.
 
 use scenarios::format::{Vocabulary, Word};
 
-/// Those of Raft.
+/// The bugs that can be planted in Raft.
 pub static RAFT: Vocabulary = Vocabulary::new(
     "protocol: Raft(bug: ..)",
     &[
         Word::named(
             "CountsVoterTwice",
-            "a candidate counts votes, not voters: a vote that the network delivers twice is two",
+            "A candidate counts votes instead of voters, so a duplicated vote counts twice",
         ),
         Word::named(
             "CountsOldVotes",
-            "a candidate counts votes for an earlier candidacy of its own",
+            "A candidate counts votes from an earlier term",
         ),
         Word::named(
             "ForgetsVote",
-            "who wants to lead forgets whom it has voted for, and votes again in the same term",
+            "A pre-candidate forgets its vote and votes again in the same term",
         ),
         Word::named(
             "AppendsBeforeElected",
-            "a candidate appends commands under a term that may become another's",
+            "A candidate appends commands before it has won the election",
         ),
         Word::named(
             "MistakesFirstForNone",
-            "a follower does not look at its first entry, and keeps a wrong one",
+            "A follower skips the consistency check for its first entry and keeps a conflicting one",
         ),
         Word::named(
             "CommitsCommonest",
-            "a leader commits what most members have as their last entry, not what a majority has",
+            "The leader commits the most common match index instead of the one that a majority has reached",
         ),
         Word::named(
             "CutsLog",
-            "a follower drops all that follows the entries of an append, although an older one came late",
+            "A follower truncates its log after a stale AppendEntries",
         ),
         Word::named(
             "BelievesLateReply",
-            "a leader believes the reply that comes last, not the one that says most",
+            "The leader lets a stale response lower a follower's match index",
         ),
         Word::named(
             "CopiesCommitIndex",
-            "a follower takes over the leader's commit index, whatever its own log holds",
+            "A follower copies the leader's commit index without bounding it by its own log",
         ),
         Word::named(
             "CommitsOldTerms",
-            "a leader commits entries of earlier terms because a majority has them",
+            "The leader commits entries from earlier terms by counting replicas (Figure 8)",
         ),
         Word::named(
             "BelievesLateRejection",
-            "a leader believes a rejection that comes late, and forgets what was acknowledged since",
+            "The leader acts on a stale rejection and forgets later acknowledgments",
         ),
         Word::named(
             "CompactsUncommitted",
-            "a snapshot takes the place of entries that are not committed",
+            "A snapshot covers uncommitted entries",
         ),
         Word::named(
             "KeepsVoteInMemory",
-            "the vote is not on the disk: who crashes and recovers votes again in the same term",
+            "The vote is not persisted, so a restarted node votes again in the same term",
         ),
         Word::named(
             "ReadsAtOnce",
-            "a leader answers reads at once, although it may have been deposed (only `ReplicatedService` has reads)",
+            "The leader serves reads without confirming its leadership (`ReplicatedService` only)",
         ),
         Word::named(
             "ChangesMembersTooSoon",
-            "a leader changes the members before it has committed an entry of its own term",
+            "The leader changes the membership before it has committed an entry in its own term",
         ),
     ],
 );
 
-/// Those of Paxos.
+/// The bugs that can be planted in Paxos.
 pub static PAXOS: Vocabulary = Vocabulary::new(
     "protocol: Paxos(bug: ..)",
     &[
         Word::named(
             "KeepsVotesInMemory",
-            "promises and votes are not on the disk: who recovers votes as if it never had",
+            "Promises and accepted values are not persisted, so a restarted acceptor forgets them",
         ),
         Word::named(
             "IgnoresVotes",
-            "a proposer proposes its own value, although it has heard of votes for another",
+            "A proposer ignores previously accepted values and proposes its own",
         ),
     ],
 );
 
-/// That of Ben-Or's algorithm.
+/// The bugs that can be planted in Ben-Or's algorithm.
 pub static BEN_OR: Vocabulary = Vocabulary::new(
     "protocol: BenOr(bug: ..)",
     &[Word::named(
         "CountsThoseHeard",
-        "a node takes a majority of those it hears for a majority of all",
+        "A node counts a majority of the received messages instead of a majority of all nodes",
     )],
 );
 
-/// That of PBFT.
+/// The bugs that can be planted in PBFT.
 pub static PBFT: Vocabulary = Vocabulary::new(
     "protocol: Pbft(bug: ..)",
     &[Word::named(
         "ForgetsPrepared",
-        "a replica takes nothing with it into a new view, whatever it has prepared",
+        "A replica omits its prepared certificates from a view change",
     )],
 );
 
-/// Those of Maekawa's algorithm.
+/// The bugs that can be planted in Maekawa's algorithm.
 pub static MAEKAWA: Vocabulary = Vocabulary::new(
     "protocol: Maekawa(bug: ..)",
     &[
         Word::named(
             "NeverInquires",
-            "an arbiter never asks for its leave back: nodes that each have the leave of some wait for each other",
+            "An arbiter never sends INQUIRE, so nodes that each hold some locks can deadlock",
         ),
         Word::named(
             "HidesOvertaking",
-            "an arbiter does not tell who waits that an older request has overtaken it, as in the paper of 1985",
+            "An arbiter does not send FAILED to a request that an older one displaces, as in the 1985 paper",
         ),
     ],
 );
 
-/// Those of sagas.
+/// The bugs that can be planted in sagas.
 pub static SAGA: Vocabulary = Vocabulary::new(
     "protocol: Saga(bug: ..)",
     &[
         Word::named(
             "KeepsLogInMemory",
-            "a coordinator that crashes has forgotten its sagas, and leaves them half done",
+            "The coordinator does not persist its log, so a crash leaves sagas unfinished",
         ),
         Word::named(
             "CompensatesAgain",
-            "a service compensates a step each time that it is asked to, as if it had been done each time",
+            "Compensation is not idempotent: a service compensates again on every request",
         ),
     ],
 );

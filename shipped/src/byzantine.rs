@@ -1,62 +1,64 @@
-//! `AuthenticatedEcho`, `SignedEcho` and `Bracha`: multicasts that traitors cannot divide.
+//! `AuthenticatedEcho`, `SignedEcho` and `Bracha`: Byzantine consistent and reliable broadcast.
 
 use protocols::multicast::{
     Amplification, AuthenticatedEcho as Echo, ByzantineReliable, Consistent, DoubleEcho,
     DoubleEchoMessage, EchoMessage, Multicast, Quorums, SignedEcho as Signing, SignedEchoMessage,
 };
-use protocols::signature::{Scheme, Signatures};
+use protocols::signature::{SignatureKeys, SignatureScheme};
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::port::{Authentic, Link};
+use sim_core::kernel::port::{Authenticated, Link};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 
 use scenarios::format::{
-    About, Cost, Fields, Form, Mark, Messages, Resilience, flag, one_of, whole,
+    FaultTolerance, Fields, Form, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo, flag,
+    one_of, whole,
 };
-use scenarios::recipe::Recipe;
+use scenarios::protocol_spec::ProtocolSpec;
 
-const NOT_FROM_ITS_ORIGIN: Mark = Mark {
+const NOT_FROM_ITS_ORIGIN: MarkInfo = MarkInfo {
     name: "not_from_its_origin",
-    what: "a process spoke of a message as only its caster may",
+    description: "a node sent a message that only the original sender may send",
 };
-const NO_SUCH_ORIGIN: Mark = Mark {
+const NO_SUCH_ORIGIN: MarkInfo = MarkInfo {
     name: "no_such_origin",
-    what: "a message was said to come from a process that does not exist",
+    description: "a message named a sender that does not exist",
 };
 
-/// The dealer's secret: who runs a scenario may know it, for nobody who acts in one computes.
+/// The trusted dealer's secret, from which signing keys are derived. It can be public because simulated Byzantine nodes
+/// never use it to forge signatures.
 pub const SECRET: [u8; 32] = *b"a secret of the dealer, not kept";
 
-/// How many traitors there may be, and how many nodes are a quorum.
+/// Parses the number of Byzantine nodes to tolerate and the quorum size.
 pub fn quorums(args: &mut Fields<'_>) -> Quorums {
-    let doc = "how many traitors it is to bear; by default the most with n > 3*f";
+    let doc = "Number of Byzantine nodes to tolerate. Default: the largest f with n > 3*f.";
     let f = args.optional("f", whole(0..=1_000_000), doc);
-    let doc = "how many must say the same; by default more than (n+f)/2";
+    let doc = "Quorum size. Default: more than (n+f)/2.";
     let quorum = args.optional("quorum", whole(1..=1_000_000), doc);
     Quorums::new(f, quorum)
 }
 
-/// How many traitors quorums bear.
-pub fn bears(quorums: &Quorums, nodes: u32) -> Option<Resilience> {
-    Some(Resilience {
-        faulty: quorums.bears(nodes),
+/// Returns the number of Byzantine nodes that `quorums` tolerates in a cluster of `nodes`.
+pub fn fault_tolerance(quorums: &Quorums, nodes: u32) -> Option<FaultTolerance> {
+    Some(FaultTolerance {
+        max_faulty: quorums.fault_tolerance(nodes),
         rule: "n > 3f",
-        among: Resilience::ANYBODY,
+        among: FaultTolerance::ANY_NODE,
     })
 }
 
-/// Parameters of `AuthenticatedEcho`, as scenarios write them.
+/// Parameters of `AuthenticatedEcho`.
 #[derive(Clone, Copy, Debug)]
 pub struct AuthenticatedEcho {
     quorums: Quorums,
 }
 
-impl Recipe for AuthenticatedEcho {
-    const ABOUT: About = About {
+impl ProtocolSpec for AuthenticatedEcho {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "AuthenticatedEcho",
-        what: "deliver what a quorum says it has heard",
-        messages: Messages::Exactly(&[Cost {
-            form: "",
+        description: "Byzantine consistent broadcast with a quorum of echoes",
+        messages: MessageComplexity::Exact(&[MessageCost {
+            arguments: "",
             net: "n*n-1",
             with_self: "n*n+n",
             steps: "2",
@@ -65,10 +67,10 @@ impl Recipe for AuthenticatedEcho {
         source: "CGR 3.16",
         layers: &["AuthenticatedEcho"],
     };
-    const MARKS: &'static [Mark] = &[NOT_FROM_ITS_ORIGIN, NO_SUCH_ORIGIN];
+    const MARKS: &'static [MarkInfo] = &[NOT_FROM_ITS_ORIGIN, NO_SUCH_ORIGIN];
     type Port = Multicast<Text, Consistent>;
     type Message = EchoMessage<Text>;
-    type Links = Authentic;
+    type Links = Authenticated;
 
     fn read(args: &mut Fields<'_>) -> Self {
         AuthenticatedEcho {
@@ -76,31 +78,31 @@ impl Recipe for AuthenticatedEcho {
         }
     }
 
-    fn bears(&self, nodes: u32) -> Option<Resilience> {
-        bears(&self.quorums, nodes)
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+        fault_tolerance(&self.quorums, nodes)
     }
 
     fn layers(
         self,
         _: NodeId,
-    ) -> impl Protocol<Offers = Self::Port, Needs = Link<EchoMessage<Text>, Authentic>> {
+    ) -> impl Protocol<Offers = Self::Port, Needs = Link<EchoMessage<Text>, Authenticated>> {
         Echo::new(self.quorums)
     }
 }
 
-/// Parameters of `SignedEcho`, as scenarios write them.
+/// Parameters of `SignedEcho`.
 #[derive(Clone, Copy, Debug)]
 pub struct SignedEcho {
     quorums: Quorums,
-    scheme: Scheme,
+    scheme: SignatureScheme,
 }
 
-impl Recipe for SignedEcho {
-    const ABOUT: About = About {
+impl ProtocolSpec for SignedEcho {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "SignedEcho",
-        what: "the caster collects a quorum of signatures, and shows them",
-        messages: Messages::Exactly(&[Cost {
-            form: "",
+        description: "Byzantine consistent broadcast with a quorum of signatures",
+        messages: MessageComplexity::Exact(&[MessageCost {
+            arguments: "",
             net: "3*(n-1)",
             with_self: "3*n",
             steps: "3",
@@ -109,76 +111,82 @@ impl Recipe for SignedEcho {
         source: "CGR 3.17",
         layers: &["SignedEcho"],
     };
-    const MARKS: &'static [Mark] = &[
+    const MARKS: &'static [MarkInfo] = &[
         NOT_FROM_ITS_ORIGIN,
-        Mark {
+        MarkInfo {
             name: "signature_refused",
-            what: "a signature was not valid, or too few of those shown were",
+            description: "a signature was invalid, or a certificate had too few signatures",
         },
     ];
     type Port = Multicast<Text, Consistent>;
     type Message = SignedEchoMessage<Text>;
-    type Links = Authentic;
+    type Links = Authenticated;
 
     fn read(args: &mut Fields<'_>) -> Self {
         let quorums = quorums(args);
-        let scheme = one_of([Scheme::Symbolic, Scheme::Ed25519]).or(Scheme::Symbolic);
-        let doc = "a code that only its signer makes here, which is fast; or real signatures";
+        let scheme = one_of([SignatureScheme::Symbolic, SignatureScheme::Ed25519])
+            .or(SignatureScheme::Symbolic);
+        let doc = "Signature scheme: fast symbolic signatures, or real Ed25519";
         SignedEcho {
             quorums,
             scheme: args.field("signatures", scheme.vary(&["Ed25519"]), doc),
         }
     }
 
-    fn bears(&self, nodes: u32) -> Option<Resilience> {
-        bears(&self.quorums, nodes)
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+        fault_tolerance(&self.quorums, nodes)
     }
 
     fn layers(
         self,
         _: NodeId,
-    ) -> impl Protocol<Offers = Self::Port, Needs = Link<SignedEchoMessage<Text>, Authentic>> {
-        Signing::new(self.quorums, Signatures::dealt(self.scheme, SECRET))
+    ) -> impl Protocol<Offers = Self::Port, Needs = Link<SignedEchoMessage<Text>, Authenticated>>
+    {
+        Signing::new(
+            self.quorums,
+            SignatureKeys::from_dealer_secret(self.scheme, SECRET),
+        )
     }
 }
 
-/// Parameters of `Bracha`, as scenarios write them.
+/// Parameters of `Bracha`.
 #[derive(Clone, Copy, Debug)]
 pub struct Bracha {
     quorums: Quorums,
     amplification: Amplification,
 }
 
-impl Recipe for Bracha {
-    const ABOUT: About = About {
+impl ProtocolSpec for Bracha {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "Bracha",
-        what: "deliver what a quorum says that a quorum has heard",
-        messages: Messages::Exactly(&[Cost {
-            form: "",
+        description: "Byzantine reliable broadcast (double echo)",
+        messages: MessageComplexity::Exact(&[MessageCost {
+            arguments: "",
             net: "(n-1)*(2*n+1)",
             with_self: "2*n*n+n",
-            // Three bear no traitor: each is ready after one step, and goes by a single other that is ready.
+            // With n <= 3, f is 0. Each node sends READY after one step and delivers on the first READY that it
+            // receives.
             steps: "max(2, min(3, n-1))",
             kinds: &[],
         }]),
         source: "CGR 3.18; Bracha 1987",
         layers: &["DoubleEcho"],
     };
-    const MARKS: &'static [Mark] = &[
+    const MARKS: &'static [MarkInfo] = &[
         NOT_FROM_ITS_ORIGIN,
         NO_SUCH_ORIGIN,
-        Mark {
+        MarkInfo {
             name: "ready_amplified",
-            what: "a process was ready because more than f others were, without a quorum of echoes",
+            description: "a node sent READY after more than f READY messages, without a quorum of echoes",
         },
     ];
     type Port = Multicast<Text, ByzantineReliable>;
     type Message = DoubleEchoMessage<Text>;
-    type Links = Authentic;
+    type Links = Authenticated;
 
     fn read(args: &mut Fields<'_>) -> Self {
         let quorums = quorums(args);
-        let doc = "be ready when more than f others are, whatever was echoed";
+        let doc = "Whether a node sends READY once it has received more than f READY messages";
         let amplify = args.field("amplify", flag().or(true), doc);
         Bracha {
             quorums,
@@ -190,14 +198,15 @@ impl Recipe for Bracha {
         }
     }
 
-    fn bears(&self, nodes: u32) -> Option<Resilience> {
-        bears(&self.quorums, nodes)
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+        fault_tolerance(&self.quorums, nodes)
     }
 
     fn layers(
         self,
         _: NodeId,
-    ) -> impl Protocol<Offers = Self::Port, Needs = Link<DoubleEchoMessage<Text>, Authentic>> {
+    ) -> impl Protocol<Offers = Self::Port, Needs = Link<DoubleEchoMessage<Text>, Authenticated>>
+    {
         DoubleEcho::new(self.quorums, self.amplification)
     }
 }

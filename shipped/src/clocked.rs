@@ -1,38 +1,40 @@
-//! `ClockedMulticast`: a multicast whose casts and deliveries bear the stamps of a clock.
+//! `ClockedMulticast`: best-effort broadcast that timestamps each broadcast and delivery.
 
-use protocols::clock::{AnyClock, AnyTime, ClockKind, Clocked, Stamping, Timed};
+use protocols::clock::{AnyClock, AnyTime, ClockKind, Clocked, Timed, Timestamping};
 use protocols::multicast::{Basic, BestEffort};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Link, Perfect};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 
-use scenarios::format::{About, Cost, Fields, Form, Mark, Messages, one_of};
-use scenarios::recipe::Recipe;
+use scenarios::format::{
+    Fields, Form, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo, one_of,
+};
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// Parameters of `ClockedMulticast`, as scenarios write them.
+/// Parameters of `ClockedMulticast`.
 #[derive(Clone, Copy, Debug)]
 pub struct ClockedMulticast {
     clock: ClockKind,
 }
 
-impl Recipe for ClockedMulticast {
-    const ABOUT: About = About {
+impl ProtocolSpec for ClockedMulticast {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "ClockedMulticast",
-        what: "send to everybody, once, with the stamp of a clock",
-        messages: Messages::Exactly(&[Cost {
-            form: "",
+        description: "best-effort broadcast with logical clock timestamps",
+        messages: MessageComplexity::Exact(&[MessageCost {
+            arguments: "",
             net: "n-1",
             with_self: "n",
             steps: "1",
             kinds: &[],
         }]),
         source: "Lamport 1978; Fidge 1988, Mattern 1989; Kulkarni et al. 2014",
-        layers: &["Stamping", "Basic"],
+        layers: &["Timestamping", "Basic"],
     };
-    const MARKS: &'static [Mark] = &[Mark {
+    const MARKS: &'static [MarkInfo] = &[MarkInfo {
         name: "stamp_refused",
-        what: "a message bore a stamp that no clock of this kind makes",
+        description: "a message had an invalid timestamp",
     }];
     type Port = Clocked<Text, AnyTime, BestEffort>;
     type Message = Timed<Text, AnyTime>;
@@ -41,7 +43,8 @@ impl Recipe for ClockedMulticast {
     fn read(args: &mut Fields<'_>) -> Self {
         use ClockKind::{Hybrid, Lamport, Matrix, Vector, Wall};
         let clock = one_of([Lamport, Vector, Matrix, Hybrid, Wall]).or(Vector);
-        let doc = "what stamps events: Lamport's clock, a vector or a matrix clock, a hybrid logical clock, or the wall clock";
+        let doc =
+            "Clock that timestamps events: Lamport, vector, matrix, hybrid logical or wall clock";
         ClockedMulticast {
             clock: args.field("clock", clock.vary(&["Matrix"]), doc),
         }
@@ -51,6 +54,6 @@ impl Recipe for ClockedMulticast {
         self,
         _: NodeId,
     ) -> impl Protocol<Offers = Self::Port, Needs = Link<Self::Message, Perfect>> {
-        Stamping::new(AnyClock::new(self.clock)).over(Basic::new())
+        Timestamping::new(AnyClock::new(self.clock)).over(Basic::new())
     }
 }

@@ -1,4 +1,4 @@
-//! `TwoPhaseCommit` and `ThreePhaseCommit`: all carry out a transaction, or none does.
+//! `TwoPhaseCommit` and `ThreePhaseCommit`: atomic commit of a distributed transaction.
 
 use protocols::atomic_commit::{
     AtomicCommit, ThreePhase, ThreePhaseMessage, ThreePhaseSettings, TwoPhase, TwoPhaseMessage,
@@ -7,53 +7,55 @@ use protocols::atomic_commit::{
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link, Perfect};
 use sim_core::kernel::protocol::Protocol;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 use scenarios::format::{
-    About, Beginning, FaultFamily, Fields, Form, Mark, Messages, node, time_above_zero,
+    FaultFamily, Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo, Template, node,
+    time_above_zero,
 };
-use scenarios::recipe::Recipe;
+use scenarios::protocol_spec::ProtocolSpec;
 
 fn coordinator(args: &mut Fields<'_>) -> NodeId {
-    args.field("coordinator", node().or(NodeId(0)), "who asks and decides")
+    args.field("coordinator", node().or(NodeId(0)), "Coordinator node")
 }
 
-/// Parameters of `TwoPhaseCommit`, as scenarios write them.
+/// Parameters of `TwoPhaseCommit`.
 #[derive(Clone, Copy, Debug)]
 pub struct TwoPhaseCommit {
     settings: TwoPhaseSettings,
 }
 
-impl Recipe for TwoPhaseCommit {
+impl ProtocolSpec for TwoPhaseCommit {
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: About = About {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "TwoPhaseCommit",
-        what: "commit if all can: a coordinator asks, and tells",
-        messages: Messages::About("4*(n-1)"),
+        description: "atomic commit of a distributed transaction (2PC)",
+        messages: MessageComplexity::Approximate("4*(n-1)"),
         source: "Gray 1978",
         layers: &["TwoPhase"],
     };
-    const MARKS: &'static [Mark] = &[Mark {
+    const MARKS: &'static [MarkInfo] = &[MarkInfo {
         name: "blocked",
-        what: "a node has voted to commit, and hears of no decision",
+        description: "a participant voted to commit and is blocked waiting for the decision",
     }];
-    const WHILE_CALM: &'static [&'static str] = &["abort_validity"];
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["abort_validity"];
     type Port = AtomicCommit;
     type Message = TwoPhaseMessage;
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
         let coordinator = coordinator(args);
-        let time = |ms| time_above_zero().or(Span::from_millis(ms));
-        let doc = "how long the coordinator waits for votes, and the others for its question, before they abort";
+        let time = |ms| time_above_zero().or(SimDuration::from_millis(ms));
+        let doc = "Time after which the coordinator aborts if votes are missing, and a participant aborts if it has not been asked to vote";
         let timeout = args.field("timeout", time(2000).vary(&[r#""4s""#]), doc);
-        let doc = "how often the coordinator says again what was not answered";
-        let retry = args.field("retry", time(500).vary(&[r#""100ms""#, r#""250ms""#]), doc);
+        let doc = "Interval at which the coordinator retransmits unanswered messages";
+        let retry_interval =
+            args.field("retry", time(500).vary(&[r#""100ms""#, r#""250ms""#]), doc);
         TwoPhaseCommit {
             settings: TwoPhaseSettings {
                 coordinator,
                 timeout,
-                retry,
+                retry_interval,
             },
         }
     }
@@ -66,35 +68,36 @@ impl Recipe for TwoPhaseCommit {
     }
 }
 
-/// Parameters of `ThreePhaseCommit`, as scenarios write them.
+/// Parameters of `ThreePhaseCommit`.
 #[derive(Clone, Copy, Debug)]
 pub struct ThreePhaseCommit {
     settings: ThreePhaseSettings,
 }
 
-impl Recipe for ThreePhaseCommit {
-    const ABOUT: About = About {
+impl ProtocolSpec for ThreePhaseCommit {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "ThreePhaseCommit",
-        what: "commit once all know that all can, so that nobody waits",
-        messages: Messages::About("5*(n-1)"),
+        description: "non-blocking atomic commit in a synchronous system (3PC)",
+        messages: MessageComplexity::Approximate("5*(n-1)"),
         source: "Skeen 1981",
         layers: &["ThreePhase"],
     };
-    const MARKS: &'static [Mark] = &[Mark {
+    const MARKS: &'static [MarkInfo] = &[MarkInfo {
         name: "coordinator_replaced",
-        what: "a node heard nothing of the coordinator, and took its place",
+        description: "a participant timed out and took over as coordinator",
     }];
-    const WHILE_CALM: &'static [&'static str] = &["abort_validity", "uniform_agreement"];
-    // Several nodes are waited for, one after the other.
-    const BEGINNING: Beginning = Beginning::PATIENT;
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["abort_validity", "uniform_agreement"];
+    // Termination can take several consecutive timeouts, one per unresponsive node.
+    const TEMPLATE: Template = Template::LONG_DEADLINE;
     type Port = AtomicCommit;
     type Message = ThreePhaseMessage;
     type Links = Perfect;
 
     fn read(args: &mut Fields<'_>) -> Self {
         let coordinator = coordinator(args);
-        let doc = "who has not answered after this time has crashed: longer than any question and its answer take";
-        let timeout = time_above_zero().or(Span::from_millis(500));
+        let doc =
+            "Timeout after which a silent node is considered crashed; must exceed every round trip";
+        let timeout = time_above_zero().or(SimDuration::from_millis(500));
         ThreePhaseCommit {
             settings: ThreePhaseSettings {
                 coordinator,

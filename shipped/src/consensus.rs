@@ -1,4 +1,4 @@
-//! `Paxos` and `BenOr`: processes that propose different values decide on one.
+//! `Paxos` and `BenOr`: consensus on a single value.
 
 use protocols::consensus::{
     BenOr as Tossing, BenOrBug, BenOrMessage, BenOrSettings, Bit, Consensus, Paxos as Synod,
@@ -8,31 +8,31 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Link, Perfect};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 use super::bugs;
 use super::over::majority;
 use scenarios::format::{
-    About, Beginning, Cost, Fields, Form, Mark, Messages, Resilience, one_of, time,
-    time_above_zero, whole,
+    FaultTolerance, Fields, Form, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo, Template,
+    one_of, time, time_above_zero, whole,
 };
-use scenarios::recipe::Recipe;
+use scenarios::protocol_spec::ProtocolSpec;
 
-const BUG: &str = "a mistake to be made";
+const BUG: &str = "Bug to plant in the protocol";
 
-/// Parameters of `Paxos`, as scenarios write them.
+/// Parameters of `Paxos`.
 #[derive(Clone, Copy, Debug)]
 pub struct Paxos {
     settings: PaxosSettings,
 }
 
-impl Recipe for Paxos {
+impl ProtocolSpec for Paxos {
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: About = About {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "Paxos",
-        what: "one decision, by ballots that majorities vote for",
-        messages: Messages::Exactly(&[Cost {
-            form: "",
+        description: "single-decree consensus with majority quorums",
+        messages: MessageComplexity::Exact(&[MessageCost {
+            arguments: "",
             net: "5*(n-1)",
             with_self: "5*n",
             steps: "5",
@@ -41,44 +41,43 @@ impl Recipe for Paxos {
         source: "Lamport 1998, 2001",
         layers: &["Paxos"],
     };
-    const MARKS: &'static [Mark] = &[
-        Mark {
+    const MARKS: &'static [MarkInfo] = &[
+        MarkInfo {
             name: "ballot_begun",
-            what: "a node asked the others to take part in a ballot",
+            description: "a proposer started a ballot",
         },
-        Mark {
+        MarkInfo {
             name: "ballot_overtaken",
-            what: "a node gave its ballot up, as somebody has begun a higher one",
+            description: "a proposer abandoned its ballot because of a higher one",
         },
-        Mark {
+        MarkInfo {
             name: "vote_refused",
-            what: "a node had promised not to take part in so low a ballot",
+            description: "an acceptor rejected a ballot below the one that it had promised",
         },
-        Mark {
+        MarkInfo {
             name: "paxos_message_refused",
-            what: "a message made no sense to who received it",
+            description: "a node received an unexpected message",
         },
     ];
-    const BEGINNING: Beginning = Beginning::PATIENT;
+    const TEMPLATE: Template = Template::LONG_DEADLINE;
     type Port = Consensus<Text, Uniform>;
     type Message = PaxosMessage<Text>;
     type Links = Perfect;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let doc = "who has proposed or voted, and heard of no decision for so long or a little longer, begins a ballot; longer each time";
+        let doc = "Minimum time without a decision before a node that has proposed or accepted starts a new ballot; grows with each attempt";
         let timeout = args.field(
             "timeout",
             time_above_zero()
-                .or(Span::from_secs(1))
+                .or(SimDuration::from_secs(1))
                 .vary(&[r#""200ms""#, r#""500ms""#]),
             doc,
         );
-        let doc = "who is overtaken by a higher ballot waits up to so long before it begins another, longer each time; \
-                   \"0ms\": it outbids it at once";
+        let doc = "Maximum backoff after a higher ballot preempts a proposer; grows with each attempt. \"0ms\" retries immediately.";
         let backoff = args.field(
             "backoff",
             time()
-                .or(Span::from_millis(50))
+                .or(SimDuration::from_millis(50))
                 .vary(&[r#""10ms""#, r#""200ms""#]),
             doc,
         );
@@ -92,7 +91,7 @@ impl Recipe for Paxos {
         }
     }
 
-    fn bears(&self, nodes: u32) -> Option<Resilience> {
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
         Some(majority(nodes))
     }
 
@@ -104,28 +103,30 @@ impl Recipe for Paxos {
     }
 }
 
-/// Parameters of `BenOr`, as scenarios write them.
+/// Parameters of `BenOr`.
 #[derive(Clone, Copy, Debug)]
 pub struct BenOr {
     settings: BenOrSettings,
 }
 
-impl Recipe for BenOr {
-    const ABOUT: About = About {
+impl ProtocolSpec for BenOr {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "BenOr",
-        what: "one decision on 0 or 1, by tossing coins",
-        messages: Messages::About("2*n*(n-1) a round, one if all propose the same"),
+        description: "randomized binary consensus",
+        messages: MessageComplexity::Approximate(
+            "2*n*(n-1) per round; one round if all proposals are equal",
+        ),
         source: "Ben-Or 1983",
         layers: &["BenOr"],
     };
-    const MARKS: &'static [Mark] = &[
-        Mark {
+    const MARKS: &'static [MarkInfo] = &[
+        MarkInfo {
             name: "coin_tossed",
-            what: "a node heard of no majority, and drew the value that it stands for",
+            description: "a node saw no majority and flipped a coin",
         },
-        Mark {
+        MarkInfo {
             name: "consensus_message_refused",
-            what: "a message made no sense to who received it",
+            description: "a node received an unexpected message",
         },
     ];
     type Port = Consensus<Bit, Randomized>;
@@ -133,7 +134,7 @@ impl Recipe for BenOr {
     type Links = Perfect;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let doc = "how many crashes it is to bear: a node waits for all but so many; by default the most with n > 2*f";
+        let doc = "Number of crashes to tolerate; a node waits for n-f messages. Default: the largest f with n > 2*f.";
         let faulty = args.optional("f", whole(0..=1_000_000_u32), doc);
         let bug = args.optional(
             "bug",
@@ -145,10 +146,10 @@ impl Recipe for BenOr {
         }
     }
 
-    fn bears(&self, nodes: u32) -> Option<Resilience> {
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
         let majority = majority(nodes);
-        Some(Resilience {
-            faulty: majority.faulty.min(self.settings.faulty(nodes)),
+        Some(FaultTolerance {
+            max_faulty: majority.max_faulty.min(self.settings.faulty(nodes)),
             ..majority
         })
     }

@@ -1,18 +1,18 @@
-//! The perfect failure detector beside a multicast, as scenarios see it: one parameter and one mark.
+//! The parameter and the mark shared by broadcast protocols that use a perfect failure detector.
 
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
-use scenarios::format::{Fields, Form, Mark, time_above_zero};
+use scenarios::format::{Fields, Form, MarkInfo, time_above_zero};
 
-/// The mark of [`ExcludeOnTimeout`](protocols::detector::ExcludeOnTimeout).
-pub(super) const PROCESS_DETECTED: Mark = Mark {
+/// The mark that [`ExcludeOnTimeout`](protocols::detector::ExcludeOnTimeout) emits when it detects a crash.
+pub(super) const PROCESS_DETECTED: MarkInfo = MarkInfo {
     name: "process_detected",
-    what: "a process did not answer within a period and is taken for crashed",
+    description: "a node missed a heartbeat period and was declared crashed",
 };
 
-/// The parameter of a protocol that has such a detector below it.
-pub(super) fn detect_every(args: &mut Fields<'_>) -> Span {
-    let doc = "period of the failure detector: who does not answer within it is taken for crashed";
-    let period = time_above_zero().or(Span::from_secs(1));
+/// Parses the period of the failure detector.
+pub(super) fn detect_every(args: &mut Fields<'_>) -> SimDuration {
+    let doc = "Period of the failure detector; a node that does not respond within it is declared crashed";
+    let period = time_above_zero().or(SimDuration::from_secs(1));
     args.field("detect_every", period.vary(&[r#""500ms""#]), doc)
 }

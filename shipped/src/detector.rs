@@ -1,45 +1,46 @@
-//! Failure detectors, as scenarios see them. Nobody asks them for anything: a workload has no operations.
+//! Failure detectors. They accept no requests, so their workloads have no operations.
 
 use protocols::detector::{
-    Accrual, AccrualSettings, Accurate, Alive, Detector, EventuallyAccurate, ExcludeOnTimeout,
-    FixedTimeout, Heartbeat, Heartbeats, IncreasingTimeout, Model, PHI_MAX, WINDOW_MAX,
+    AccrualSettings, Accurate, Alive, Detector, EventuallyAccurate, ExcludeOnTimeout, FixedTimeout,
+    HeartbeatMessage, Heartbeats, IncreasingTimeout, InterArrivalModel, PHI_MAX, PhiAccrual,
+    WINDOW_MAX,
 };
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link, Perfect};
 use sim_core::kernel::protocol::Protocol;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 use super::crash_detection::PROCESS_DETECTED;
 use scenarios::format::{
-    About, Fields, Form, Mark, Messages, one_of, time, time_above_zero, whole,
+    Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo, one_of, time, time_above_zero, whole,
 };
-use scenarios::recipe::Recipe;
+use scenarios::protocol_spec::ProtocolSpec;
 
-const SECOND: Span = Span::from_secs(1);
+const SECOND: SimDuration = SimDuration::from_secs(1);
 
-const SUSPICION_TAKEN_BACK: Mark = Mark {
+const SUSPICION_REVOKED: MarkInfo = MarkInfo {
     name: "suspicion_taken_back",
-    what: "a node that had been suspected was heard of again",
+    description: "a heartbeat arrived from a suspected node, which was restored",
 };
 
-/// `PerfectDetector`: who does not answer within a period has crashed.
+/// Parameters of `PerfectDetector`, which declares a node crashed if it does not respond within one period.
 #[derive(Clone, Copy, Debug)]
 pub struct PerfectDetector {
-    period: Span,
+    period: SimDuration,
 }
 
-impl Recipe for PerfectDetector {
-    const ABOUT: About = About {
+impl ProtocolSpec for PerfectDetector {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "PerfectDetector",
-        what: "who does not answer within a period has crashed",
-        messages: Messages::About("2*n*(n-1) a period"),
+        description: "perfect failure detector: exclude on timeout",
+        messages: MessageComplexity::Approximate("2*n*(n-1) per period"),
         source: "CGR 2.5",
         layers: &["ExcludeOnTimeout"],
     };
-    const MARKS: &'static [Mark] = &[PROCESS_DETECTED];
-    const WHILE_CALM: &'static [&'static str] = &["strong_accuracy"];
+    const MARKS: &'static [MarkInfo] = &[PROCESS_DETECTED];
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["strong_accuracy"];
     type Port = Detector<Accurate>;
-    type Message = Heartbeat;
+    type Message = HeartbeatMessage;
     type Links = Perfect;
 
     fn read(args: &mut Fields<'_>) -> Self {
@@ -47,7 +48,7 @@ impl Recipe for PerfectDetector {
             period: args.field(
                 "period",
                 time_above_zero().or(SECOND).vary(&[r#""500ms""#]),
-                "how long a node has to answer; it must be longer than any round trip",
+                "Heartbeat timeout; must exceed every round trip",
             ),
         }
     }
@@ -55,36 +56,36 @@ impl Recipe for PerfectDetector {
     fn layers(
         self,
         _: NodeId,
-    ) -> impl Protocol<Offers = Self::Port, Needs = Link<Heartbeat, Perfect>> {
+    ) -> impl Protocol<Offers = Self::Port, Needs = Link<HeartbeatMessage, Perfect>> {
         ExcludeOnTimeout::every(self.period)
     }
 }
 
-/// `EventuallyPerfectDetector`: the same with a period that grows with every mistake.
+/// Parameters of `EventuallyPerfectDetector`, which increases its timeout after each false suspicion.
 #[derive(Clone, Copy, Debug)]
 pub struct EventuallyPerfectDetector {
-    period: Span,
-    step: Span,
+    period: SimDuration,
+    step: SimDuration,
 }
 
-impl Recipe for EventuallyPerfectDetector {
-    const ABOUT: About = About {
+impl ProtocolSpec for EventuallyPerfectDetector {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "EventuallyPerfectDetector",
-        what: "who does not answer is suspected, and given more time after a mistake",
-        messages: Messages::About("2*n*(n-1) a period"),
+        description: "eventually perfect failure detector: increasing timeout",
+        messages: MessageComplexity::Approximate("2*n*(n-1) per period"),
         source: "CGR 2.7",
         layers: &["IncreasingTimeout"],
     };
-    const MARKS: &'static [Mark] = &[Mark {
+    const MARKS: &'static [MarkInfo] = &[MarkInfo {
         name: "timeout_increased",
-        what: "a node had been wrong, and waits longer from now on",
+        description: "a node increased its timeout after a false suspicion",
     }];
     type Port = Detector<EventuallyAccurate>;
-    type Message = Heartbeat;
+    type Message = HeartbeatMessage;
     type Links = Perfect;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let doc = "how long a node has to answer at first";
+        let doc = "Initial heartbeat timeout";
         let period = args.field(
             "period",
             time_above_zero()
@@ -92,7 +93,7 @@ impl Recipe for EventuallyPerfectDetector {
                 .vary(&[r#""100ms""#, r#""500ms""#]),
             doc,
         );
-        let doc = "how much longer after each mistake; 0s: it learns nothing";
+        let doc = "Increase of the timeout after each false suspicion; 0s keeps it fixed";
         let step = args.field(
             "step",
             time().or(SECOND).vary(&[r#""500ms""#, r#""2s""#]),
@@ -104,27 +105,27 @@ impl Recipe for EventuallyPerfectDetector {
     fn layers(
         self,
         _: NodeId,
-    ) -> impl Protocol<Offers = Self::Port, Needs = Link<Heartbeat, Perfect>> {
+    ) -> impl Protocol<Offers = Self::Port, Needs = Link<HeartbeatMessage, Perfect>> {
         IncreasingTimeout::new(self.period, self.step)
     }
 }
 
-/// `HeartbeatDetector`: everybody sends heartbeats, and a timeout is agreed.
+/// Parameters of `HeartbeatDetector`, which suspects a node after a fixed time without a heartbeat.
 #[derive(Clone, Copy, Debug)]
 pub struct HeartbeatDetector {
-    every: Span,
-    timeout: Span,
+    every: SimDuration,
+    timeout: SimDuration,
 }
 
-impl Recipe for HeartbeatDetector {
-    const ABOUT: About = About {
+impl ProtocolSpec for HeartbeatDetector {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "HeartbeatDetector",
-        what: "who sends no heartbeat for a fixed time is suspected",
-        messages: Messages::About("n*(n-1) an interval"),
+        description: "heartbeat failure detector with a fixed timeout",
+        messages: MessageComplexity::Approximate("n*(n-1) per interval"),
         source: "Chen et al. 2002",
         layers: &["Heartbeats"],
     };
-    const MARKS: &'static [Mark] = &[SUSPICION_TAKEN_BACK];
+    const MARKS: &'static [MarkInfo] = &[SUSPICION_REVOKED];
     type Port = Detector<EventuallyAccurate>;
     type Message = Alive;
     type Links = FairLoss;
@@ -134,8 +135,10 @@ impl Recipe for HeartbeatDetector {
             every: heartbeat_every(args),
             timeout: args.field(
                 "timeout",
-                time_above_zero().or(Span::from_secs(5)).vary(&[r#""3s""#]),
-                "how long a node may be silent",
+                time_above_zero()
+                    .or(SimDuration::from_secs(5))
+                    .vary(&[r#""3s""#]),
+                "Time without a heartbeat before a node is suspected",
             ),
         }
     }
@@ -148,32 +151,33 @@ impl Recipe for HeartbeatDetector {
     }
 }
 
-/// `PhiAccrualDetector`: everybody sends heartbeats, and the timeout is learned from them.
+/// Parameters of `PhiAccrualDetector`, which estimates its timeout from heartbeat inter-arrival times.
 #[derive(Clone, Copy, Debug)]
 pub struct PhiAccrualDetector {
-    every: Span,
+    every: SimDuration,
     settings: AccrualSettings,
 }
 
-impl Recipe for PhiAccrualDetector {
+impl ProtocolSpec for PhiAccrualDetector {
     // One long gap between heartbeats raises the timeout without bound.
-    const WHILE_CALM: &'static [&'static str] = &["strong_completeness"];
-    const ABOUT: About = About {
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["strong_completeness"];
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "PhiAccrualDetector",
-        what: "who is silent for improbably long is suspected",
-        messages: Messages::About("n*(n-1) an interval"),
+        description: "phi accrual failure detector with an adaptive timeout",
+        messages: MessageComplexity::Approximate("n*(n-1) per interval"),
         source: "Hayashibara et al. 2004",
         layers: &["Heartbeats"],
     };
-    const MARKS: &'static [Mark] = &[SUSPICION_TAKEN_BACK];
+    const MARKS: &'static [MarkInfo] = &[SUSPICION_REVOKED];
     type Port = Detector<EventuallyAccurate>;
     type Message = Alive;
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
         let every = heartbeat_every(args);
-        let doc = "what the gaps between heartbeats are taken for";
-        let model = one_of([Model::Normal, Model::Exponential]).or(Model::Normal);
+        let doc = "Distribution assumed for heartbeat inter-arrival times";
+        let model = one_of([InterArrivalModel::Normal, InterArrivalModel::Exponential])
+            .or(InterArrivalModel::Normal);
         let model = args.field(
             "model",
             model
@@ -181,27 +185,32 @@ impl Recipe for PhiAccrualDetector {
                 .forfeits(&["strong_completeness"]),
             doc,
         );
-        let doc = "suspect if a heartbeat that comes later is as improbable as 1 in 10^phi";
+        let doc = "Suspicion threshold: a node is suspected once the probability of a later heartbeat drops to 10^-phi";
         let phi = args.field("phi", whole(1..=PHI_MAX).or(8).vary(&["6", "12"]), doc);
-        let doc = "from how many gaps it learns";
-        let window = args.field(
+        let doc = "Number of inter-arrival times in the sampling window";
+        let window_size = args.field(
             "window",
             whole(1..=WINDOW_MAX).or(1_000).vary(&["10", "100"]),
             doc,
         );
-        let doc = "how many gaps it must have seen to go by them";
-        let samples = args.field(
+        let doc = "Minimum number of samples before the estimate is used";
+        let min_samples = args.field(
             "samples",
             whole(1..=WINDOW_MAX).or(3).vary(&["2", "10"]),
             doc,
         );
-        let doc = "how long a node may be silent before that";
-        let first = args.field("first", time_above_zero().or(Span::from_secs(5)), doc);
-        let doc = "a pause on top that is acceptable whatever it has learned: without, gaps of equal length leave no patience";
-        let pause = args.field(
+        let doc = "Timeout until there are enough samples";
+        let initial_timeout = args.field(
+            "first",
+            time_above_zero().or(SimDuration::from_secs(5)),
+            doc,
+        );
+        let doc =
+            "Acceptable heartbeat pause, added to the estimate; needed if all intervals are equal";
+        let acceptable_pause = args.field(
             "pause",
             time()
-                .or(Span::from_millis(1))
+                .or(SimDuration::from_millis(1))
                 .vary(&[r#""100ms""#, r#""1s""#]),
             doc,
         );
@@ -210,10 +219,10 @@ impl Recipe for PhiAccrualDetector {
             settings: AccrualSettings {
                 model,
                 phi,
-                window,
-                samples,
-                first,
-                pause,
+                window_size,
+                min_samples,
+                initial_timeout,
+                acceptable_pause,
             },
         }
     }
@@ -222,12 +231,12 @@ impl Recipe for PhiAccrualDetector {
         self,
         _: NodeId,
     ) -> impl Protocol<Offers = Self::Port, Needs = Link<Alive, FairLoss>> {
-        Heartbeats::new(self.every, Accrual::new(self.settings))
+        Heartbeats::new(self.every, PhiAccrual::new(self.settings))
     }
 }
 
-fn heartbeat_every(args: &mut Fields<'_>) -> Span {
-    let doc = "how often a node sends a heartbeat";
+fn heartbeat_every(args: &mut Fields<'_>) -> SimDuration {
+    let doc = "Heartbeat interval";
     args.field(
         "every",
         time_above_zero()

@@ -1,86 +1,92 @@
-//! The queues, exchanges and bindings of `Queue`, in the words of RabbitMQ's definitions.
+//! Parsing and validation of the queues, exchanges and bindings of `Queue`. The terms follow RabbitMQ's definitions
+//! format.
 
-use protocols::messaging::{Demand, Publish};
+use protocols::messaging::{MessagingRequest, Publish};
 use protocols::queue::{
-    Binding, Exchange, ExchangeType, FieldUse, Limit, Match, QueueSettings, Routes,
+    Binding, Exchange, ExchangeType, FieldPolicy, HeaderMatch, QueueLimit, QueueSettings,
+    RoutingTable,
 };
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::text::Text;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 use scenarios::format::{
-    Code, Fields, Form, Place, Problem, list, node, one_of, similar, size, structure, text,
+    Code, Diagnostic, Fields, Form, SourceSpan, list, node, one_of, similar, size, structure, text,
     time_above_zero, whole,
 };
 
 use scenarios::conditions;
 
-use super::queue::{MANY, consumers};
+use super::queue::{MAX_COUNT, consumers};
 
-/// The queues of a broker, and how messages find them if they have names.
+/// The queues of a broker and, if they are named, the routing table.
 #[derive(Clone, Debug)]
 pub(super) struct Queues {
-    /// Each with its consumers: the nodes behind the broker, in this order.
+    /// The settings of each queue. Consumers are assigned to the queues in order, starting at node 1.
     pub(super) queues: Vec<QueueSettings>,
-    pub(super) routes: Option<Routes>,
-    /// How many nodes are consumers.
+    pub(super) routes: Option<RoutingTable>,
+    /// The total number of consumer nodes.
     pub(super) consumers: u32,
-    /// What those of each queue have to do with the fields of messages.
-    fields: Vec<FieldUse>,
+    /// For each named queue, the message fields that its consumers require and are permitted to see.
+    fields: Vec<FieldPolicy>,
 }
 
 impl Queues {
-    /// What a consumer has to do with the fields of messages.
-    pub(super) fn fields_of(&self, consumer: NodeId) -> FieldUse {
+    /// Returns the field policy of the queue that `consumer` reads, or the default policy if there is none.
+    pub(super) fn fields_of(&self, consumer: NodeId) -> FieldPolicy {
         let mut queues = self.queues.iter().zip(&self.fields);
         let own = queues.find(|(queue, _)| queue.consumers.contains(&consumer));
-        own.map_or_else(FieldUse::default, |(_, fields)| fields.clone())
+        own.map_or_else(FieldPolicy::default, |(_, fields)| fields.clone())
     }
 }
 
-/// A name, and where it is written.
-type Name = (Place, String);
+/// A name and its location in the scenario file.
+type Name = (SourceSpan, String);
 
-/// One number of a name is none of a queue.
-const QUEUES_MAX: usize = protocols::messaging::QUEUES_MAX as usize;
+/// The maximum number of queues. A message ID reserves higher queue numbers for consumer groups.
+const QUEUES_MAX: usize = protocols::messaging::MAX_QUEUES as usize;
 
-/// A queue as it is written.
-struct Named {
+/// A named queue as declared in the scenario.
+struct NamedQueue {
     name: Name,
     consumers: u32,
     readers: Vec<NodeId>,
     publishers: Vec<NodeId>,
     requester: Option<NodeId>,
-    ttl: Option<Span>,
+    ttl: Option<SimDuration>,
     dead_letters: Option<Name>,
-    limit: Option<Limit>,
+    limit: Option<QueueLimit>,
     attempts: Option<u32>,
-    visibility: Option<Span>,
-    fields: FieldUse,
+    visibility: Option<SimDuration>,
+    fields: FieldPolicy,
 }
 
 pub(super) fn queues(args: &mut Fields<'_>) -> Queues {
     let alone = consumers(args);
-    let doc = "how long a message may wait, on the broker's wall clock; without it, for ever";
+    let doc = "Message time to live, on the broker's wall clock. Default: unlimited.";
     let ttl = args.optional("ttl", time_above_zero(), doc);
-    let doc = "queues with names, of which a message goes to none, one or several; without them, there is one for all";
-    let mut named = args.field("queues", list(structure(named)), doc);
+    let doc = "Named queues; a message is routed to zero or more of them. Default: a single queue for all messages.";
+    let mut named = args.field("queues", list(structure(named_queue)), doc);
     for queue in &mut named {
-        // Nobody else reads replies.
+        // Only the requester reads a reply queue.
         if queue.requester.is_some() {
             queue.consumers = 0;
         }
     }
-    let doc = "what passes messages on to queues; besides, there is the default exchange, which passes each to the queue whose name is its key";
+    let doc = "Exchanges that route messages to queues. The default exchange always exists and routes to the queue named by the key.";
     let exchanges = args.field("exchanges", list(structure(exchange)), doc);
-    let doc = "which messages an exchange passes on to which queue, or to which other exchange";
+    let doc = "Bindings from an exchange to a queue or to another exchange";
     let bindings = args.field("bindings", list(structure(binding)), doc);
     check(args, &named, &exchanges, &bindings);
     if !named.is_empty() && alone != 1 {
-        let title = "each queue with a name has its own consumers";
-        let problem = Problem::error(Code::S104, args.place_of("consumers"), title);
-        let help = "write it like `queues: [(name: \"billing\", consumers: 2)]`";
-        args.report(problem.label("whose are these?").help(help, Vec::new()));
+        let title = "named queues declare their consumers individually";
+        let problem = Diagnostic::error(Code::S104, args.place_of("consumers"), title);
+        let help = "use `queues: [(name: \"billing\", consumers: 2)]`";
+        args.report(
+            problem
+                .label("not assigned to a queue")
+                .help(help, Vec::new()),
+        );
     }
     if named.is_empty() {
         return Queues {
@@ -95,7 +101,7 @@ pub(super) fn queues(args: &mut Fields<'_>) -> Queues {
         };
     }
     let total: u64 = named.iter().map(|queue| u64::from(queue.consumers)).sum();
-    let is_there = args.has_nodes_beside("the broker", "queues", total);
+    let is_there = args.has_nodes_excluding("the broker", "queues", total);
     let mut last = 0;
     let mut queues = Vec::new();
     for queue in &named {
@@ -103,7 +109,7 @@ pub(super) fn queues(args: &mut Fields<'_>) -> Queues {
         last += if is_there { queue.consumers } else { 0 };
         let all = (first..=last).map(NodeId).chain(queue.requester);
         let may_read = |node: &NodeId| queue.readers.is_empty() || queue.readers.contains(node);
-        let (consumers, refused): (Vec<NodeId>, Vec<NodeId>) = all.partition(may_read);
+        let (consumers, denied_consumers): (Vec<NodeId>, Vec<NodeId>) = all.partition(may_read);
         if let Some(stranger) = queue.readers.iter().find(|node| !consumers.contains(node)) {
             let title = format!(
                 "node {} does not consume from `{}`",
@@ -113,24 +119,24 @@ pub(super) fn queues(args: &mut Fields<'_>) -> Queues {
                 true => format!("its consumers are nodes {first} to {last}"),
                 false => "it has no consumers".to_owned(),
             };
-            args.report(Problem::error(Code::S105, queue.name.0, title).label(label));
+            args.report(Diagnostic::error(Code::S105, queue.name.0, title).label(label));
         }
         queues.push(QueueSettings {
             consumers,
-            refused,
+            denied_consumers,
             requester: queue.requester,
             ttl: queue.ttl.or(ttl),
-            dead_letters: queue.dead_letters.as_ref().map(letters),
+            dead_letter_target: queue.dead_letters.as_ref().map(name_text),
             publishers: queue.publishers.clone(),
             limit: queue.limit,
-            attempts: queue.attempts,
-            visibility: queue.visibility,
+            max_attempts: queue.attempts,
+            visibility_timeout: queue.visibility,
         });
     }
     Queues {
         queues,
-        routes: Some(Routes {
-            queues: named.iter().map(|queue| letters(&queue.name)).collect(),
+        routes: Some(RoutingTable {
+            queues: named.iter().map(|queue| name_text(&queue.name)).collect(),
             exchanges: exchanges
                 .into_iter()
                 .map(|(exchange, ..)| exchange)
@@ -142,122 +148,125 @@ pub(super) fn queues(args: &mut Fields<'_>) -> Queues {
     }
 }
 
-fn letters((_, name): &Name) -> Text {
+fn name_text((_, name): &Name) -> Text {
     Text::from(name.as_str())
 }
 
-fn named(f: &mut Fields<'_>) -> Named {
-    let name = f.field("name", text().placed(), "how bindings call it");
-    let doc = "how many nodes process its messages: those behind the consumers of the queue before";
-    let consumers = f.field("consumers", whole(0..=MANY).or(1), doc);
-    let doc = "which of them may read it; the broker refuses the others; without it, all may";
+fn named_queue(f: &mut Fields<'_>) -> NamedQueue {
+    let name = f.field("name", text().placed(), "Queue name, used in bindings");
+    let doc = "Number of consumers; they are the nodes after those of the previous queue";
+    let consumers = f.field("consumers", whole(0..=MAX_COUNT).or(1), doc);
+    let doc = "Consumers that are authorized to read the queue. Default: all.";
     let readers = f.field("readers", list(node()), doc);
-    let doc = "the nodes that may publish to it through the default exchange; the broker refuses what others publish; without them, all may";
+    let doc = "Nodes that are authorized to publish to the queue through the default exchange. Default: all.";
     let publishers = f.field("publishers", list(node()), doc);
-    let doc = "the producer that reads it, if it is for replies: the node whose messages have `reply_to` with this name";
+    let doc =
+        "For a reply queue, the producer that reads it; its requests name this queue in `reply_to`";
     let requester = f.optional("requester", node(), doc);
-    let doc = "how long a message may wait here; without it, as long as in the other queues";
+    let doc = "Message time to live. Default: the broker's `ttl`.";
     let ttl = f.optional("ttl", time_above_zero(), doc);
-    let doc = "how many messages it holds; with this or `limit_bytes`, the limits of all queues do not hold here";
-    let messages = f.optional("limit", whole(1..=MANY), doc);
-    let doc = "how many bytes its messages may take";
+    let doc = "Maximum number of messages; this and `limit_bytes` replace the broker's limits";
+    let messages = f.optional("limit", whole(1..=MAX_COUNT), doc);
+    let doc = "Maximum total size of the messages";
     let bytes = f.optional("limit_bytes", size(), doc);
-    let doc = "after so many attempts that failed a message leaves it; without it, as in the other queues";
-    let attempts = f.optional("attempts", whole(1..=MANY), doc);
-    let doc = "how long its consumers may take for a message; without it, as in the other queues";
+    let doc = "Number of failed deliveries before a message is dead-lettered. Default: the broker's `attempts`.";
+    let attempts = f.optional("attempts", whole(1..=MAX_COUNT), doc);
+    let doc = "Visibility timeout. Default: the broker's `visibility`.";
     let visibility = f.optional("visibility", time_above_zero(), doc);
-    let doc = "the fields without which its consumers cannot process a message: `total`, if headers say `total=120`";
-    let needs = f.field("needs", list(text().placed()), doc);
-    let needs = names_of_fields(f, &needs);
-    let doc = "the fields that its consumers have a right to know; nobody keeps others from them; without it, all";
-    let may_know = f.optional("may_know", list(text().placed()), doc);
-    let may_know = may_know.map(|names| names_of_fields(f, &names));
-    let doc = "the queue or the exchange that gets what leaves this one unprocessed: expired, dropped, or tried too often";
-    Named {
+    let doc = "Fields that consumers need to process a message, such as `total` for the header `total=120`";
+    let required = f.field("needs", list(text().placed()), doc);
+    let required = names_of_fields(f, &required);
+    let doc = "Fields that consumers are permitted to see; checked by `no_leaked_field`, not enforced. Default: all.";
+    let allowed = f.optional("may_know", list(text().placed()), doc);
+    let allowed = allowed.map(|names| names_of_fields(f, &names));
+    let doc =
+        "Dead-letter queue or exchange for messages that expire, overflow or exceed their attempts";
+    NamedQueue {
         name,
         consumers,
         readers,
         publishers,
-        limit: (messages.is_some() || bytes.is_some()).then_some(Limit { messages, bytes }),
+        limit: (messages.is_some() || bytes.is_some()).then_some(QueueLimit { messages, bytes }),
         attempts,
         visibility,
         requester,
         ttl,
         dead_letters: f.optional("dead_letters", text().placed(), doc),
-        fields: FieldUse { needs, may_know },
+        fields: FieldPolicy { required, allowed },
     }
 }
 
-/// Reports what is a header, and not the name of a field.
+/// Converts a list of field names, and reports entries that are headers (`field=value`) instead.
 fn names_of_fields(f: &Fields<'_>, names: &[Name]) -> Vec<Text> {
     for (place, name) in names {
         if let Some((field, _)) = name.split_once('=') {
-            let title = format!("`{name}` is a header, and here a field is named");
-            let problem = Problem::error(Code::S105, *place, title);
+            let title = format!("expected a field name, found the header `{name}`");
+            let problem = Diagnostic::error(Code::S105, *place, title);
             f.report(problem.label(format!("write `{}`", field.trim())));
         }
     }
-    names.iter().map(letters).collect()
+    names.iter().map(name_text).collect()
 }
 
-/// With the places of its name and of its alternate.
+/// Parses an exchange. Also returns its name and the name of its alternate exchange, with their source spans.
 fn exchange(f: &mut Fields<'_>) -> (Exchange, Name, Option<Name>) {
     use ExchangeType::{ConsistentHash, Direct, Fanout, Headers, Topic};
     let name = f.field(
         "name",
         text().placed(),
-        "how publishers and bindings call it",
+        "Exchange name, used by publishers and bindings",
     );
     let types = one_of([Direct, Topic, Fanout, Headers, ConsistentHash]).or(Direct);
-    let doc = "what it goes by: a key that is the same, a pattern of keys, nothing, headers, or a hash of the key";
-    let of_type = f.field("type", types, doc);
-    let doc = "the exchange that gets what no binding of this one wants";
+    let doc = "Routing method: exact key, key pattern, all bindings, headers, or a hash of the key";
+    let exchange_type = f.field("type", types, doc);
+    let doc = "Alternate exchange for messages that match no binding";
     let alternate = f.optional("alternate", text().placed(), doc);
-    let doc = "the nodes that may publish to it; the broker refuses what others publish; without them, all may";
+    let doc = "Nodes that are authorized to publish to the exchange. Default: all.";
     let publishers = f.field("publishers", list(node()), doc);
     let exchange = Exchange {
         publishers,
-        name: letters(&name),
-        of_type,
-        alternate: alternate.as_ref().map(letters),
+        name: name_text(&name),
+        exchange_type,
+        alternate: alternate.as_ref().map(name_text),
     };
     (exchange, name, alternate)
 }
 
-/// With the places of its source and its destination.
+/// Parses a binding. Also returns the names of its source and destination, with their source spans.
 fn binding(f: &mut Fields<'_>) -> (Binding, Name, Name) {
-    let source = f.field("source", text().placed(), "the exchange");
-    let doc = "the queue, or the other exchange";
+    let source = f.field("source", text().placed(), "Source exchange");
+    let doc = "Destination queue or exchange";
     let destination = f.field("destination", text().placed(), doc);
-    let doc = "which key a message needs; for the type `Topic` a pattern, where `*` is one word between dots and `#` any number of them";
+    let doc = "Binding key. For `Topic` it is a pattern in which `*` matches one dot-separated word and `#` any number.";
     let key = f.field("key", text().or(String::new()), doc);
-    let doc = "which headers a message needs, for the type `Headers`: `format=pdf`; or how a number in one has to be: `total>=100`";
+    let doc = "Header conditions for a `Headers` exchange, such as `format=pdf` or `total>=100`";
     let conditions = conditions(f, doc)
         .into_iter()
         .map(|(_, condition)| condition);
     let conditions = conditions.collect();
-    let doc = "whether it needs all of them, or any";
-    let matching = f.field(
+    let doc = "Whether all header conditions must match, or any";
+    let header_match = f.field(
         "match",
-        one_of([Match::All, Match::Any]).or(Match::All),
+        one_of([HeaderMatch::All, HeaderMatch::Any]).or(HeaderMatch::All),
         doc,
     );
-    let doc = "how large the share of the destination is, for the type `ConsistentHash`";
+    let doc = "Weight of the destination in a `ConsistentHash` exchange";
     let binding = Binding {
-        source: letters(&source),
-        destination: letters(&destination),
+        source: name_text(&source),
+        destination: name_text(&destination),
         key: Text::from(key.as_str()),
         headers: conditions,
-        matching,
+        header_match,
         weight: f.field("weight", whole(1..=1000).or(1), doc),
     };
     (binding, source, destination)
 }
 
-/// Reports names that are nobody's, and those that are given twice.
+/// Validates the declarations. Reports empty, duplicate and undefined names, invalid requesters, exchanges without
+/// queues, and too many queues.
 fn check(
     args: &Fields<'_>,
-    queues: &[Named],
+    queues: &[NamedQueue],
     exchanges: &[(Exchange, Name, Option<Name>)],
     bindings: &[(Binding, Name, Name)],
 ) {
@@ -269,38 +278,39 @@ fn check(
     let all = [&queue_names[..], &exchange_names[..]].concat();
     for (number, (place, name)) in all.iter().enumerate() {
         if name.is_empty() {
-            let problem = Problem::error(Code::S104, *place, "a queue or an exchange needs a name");
-            args.report(problem.label("this is empty"));
+            let problem =
+                Diagnostic::error(Code::S104, *place, "a queue or an exchange needs a name");
+            args.report(problem.label("empty name"));
         } else if let Some((first, _)) = all[..number].iter().find(|(_, other)| other == name) {
-            let title = format!("two queues or exchanges are called `{name}`");
-            let problem = Problem::error(Code::S106, *place, title).label("again here");
-            args.report(problem.also(*first, "first here"));
+            let title = format!("two queues or exchanges are named `{name}`");
+            let problem = Diagnostic::error(Code::S106, *place, title).label("redefined here");
+            args.report(problem.also(*first, "first defined here"));
         }
     }
     for (_, source, destination) in bindings {
-        known(args, source, "exchange", &exchange_names);
-        known(args, destination, "queue or exchange", &all);
+        check_known_name(args, source, "exchange", &exchange_names);
+        check_known_name(args, destination, "queue or exchange", &all);
     }
     for alternate in exchanges
         .iter()
         .filter_map(|(.., alternate)| alternate.as_ref())
     {
-        known(args, alternate, "exchange", &exchange_names);
+        check_known_name(args, alternate, "exchange", &exchange_names);
     }
     for to in queues
         .iter()
         .filter_map(|queue| queue.dead_letters.as_ref())
     {
-        known(args, to, "queue or exchange", &all);
+        check_known_name(args, to, "queue or exchange", &all);
     }
     for (number, queue) in queues.iter().enumerate() {
-        let is_same = |other: &&Named| other.requester == queue.requester;
+        let is_same = |other: &&NamedQueue| other.requester == queue.requester;
         if let (Some(NodeId(node)), Some(first)) =
             (queue.requester, queues[..number].iter().find(is_same))
         {
-            let title = format!("node {node} reads two queues of replies");
-            let problem = Problem::error(Code::S106, queue.name.0, title).label("this one");
-            args.report(problem.also(first.name.0, "and this one"));
+            let title = format!("node {node} reads two reply queues");
+            let problem = Diagnostic::error(Code::S106, queue.name.0, title).label("second queue");
+            args.report(problem.also(first.name.0, "first queue"));
         }
     }
     let consumers: u64 = queues.iter().map(|queue| u64::from(queue.consumers)).sum();
@@ -310,25 +320,29 @@ fn check(
             .filter(|node| u64::from(node.0) <= consumers)
         {
             let node = node.0;
-            let title = format!("node {node} is a consumer, and makes no requests");
-            let problem = Problem::error(Code::S105, queue.name.0, title);
-            args.report(problem.label(format!("its `requester` has to be above {consumers}")));
+            let title = format!("node {node} is a consumer and cannot send requests");
+            let problem = Diagnostic::error(Code::S105, queue.name.0, title);
+            args.report(problem.label(format!("`requester` must be greater than {consumers}")));
         }
     }
     if queues.is_empty() && !exchanges.is_empty() {
-        let title = "exchanges need queues with names";
-        let problem = Problem::error(Code::S103, args.place_of("exchanges"), title);
-        let help = "write them like `queues: [(name: \"billing\")]`";
-        args.report(problem.label("there are none").help(help, Vec::new()));
+        let title = "exchanges require named queues";
+        let problem = Diagnostic::error(Code::S103, args.place_of("exchanges"), title);
+        let help = "add `queues: [(name: \"billing\")]`";
+        args.report(
+            problem
+                .label("no queues are declared")
+                .help(help, Vec::new()),
+        );
     }
     if let Some(extra) = queues.get(QUEUES_MAX) {
         let title = format!("a broker has at most {QUEUES_MAX} queues");
-        args.report(Problem::error(Code::S105, extra.name.0, title).label("one too many"));
+        args.report(Diagnostic::error(Code::S105, extra.name.0, title).label("one too many"));
     }
 }
 
-/// Reports a name that is none of `names`.
-fn known(args: &Fields<'_>, (place, name): &Name, what: &str, names: &[&Name]) {
+/// Reports a name that is not in `names`.
+fn check_known_name(args: &Fields<'_>, (place, name): &Name, what: &str, names: &[&Name]) {
     let names: Vec<&str> = names.iter().map(|(_, name)| name.as_str()).collect();
     if let Some((problem, near)) = unknown(*place, name, what, &names) {
         args.report(match near {
@@ -341,29 +355,33 @@ fn known(args: &Fields<'_>, (place, name): &Name, what: &str, names: &[&Name]) {
     }
 }
 
-/// What is wrong with a name if it is none of `names`, and which of them is near.
+/// Returns a diagnostic and the most similar known name, or `None` if `name` is in `names`.
 fn unknown<'n>(
-    place: Place,
+    place: SourceSpan,
     name: &str,
     what: &str,
     names: &[&'n str],
-) -> Option<(Problem, Option<&'n str>)> {
-    let title = format!("no {what} is called `{name}`");
-    let problem = Problem::error(Code::S102, place, title).label("unknown name");
+) -> Option<(Diagnostic, Option<&'n str>)> {
+    let title = format!("no {what} is named `{name}`");
+    let problem = Diagnostic::error(Code::S102, place, title).label("unknown name");
     let near = similar(name, names.iter().copied());
     (!names.contains(&name)).then_some((problem, near))
 }
 
-/// Reports what a message names that is not there: its exchange, and the queue for its reply.
-pub(super) fn check_names(operation: &Fields<'_>, demand: &Demand, routes: Option<&Routes>) {
-    let (Demand::Publish(publish) | Demand::Change(publish)) = demand else {
+/// Reports an undefined exchange or reply queue in a published message.
+pub(super) fn check_names(
+    operation: &Fields<'_>,
+    demand: &MessagingRequest,
+    routes: Option<&RoutingTable>,
+) {
+    let (MessagingRequest::Publish(publish) | MessagingRequest::Change(publish)) = demand else {
         return;
     };
-    let none = Routes::default();
+    let none = RoutingTable::default();
     let routes = routes.unwrap_or(&none);
     let exchanges = routes.exchanges.iter().map(|it| it.name.as_str()).collect();
     let queues = routes.queues.iter().map(Text::as_str).collect();
-    let named: [(&'static str, &str, &str, Vec<&str>); 2] = [
+    let named_queue: [(&'static str, &str, &str, Vec<&str>); 2] = [
         ("exchange", exchange_of(publish), "exchange", exchanges),
         (
             "reply_to",
@@ -372,7 +390,7 @@ pub(super) fn check_names(operation: &Fields<'_>, demand: &Demand, routes: Optio
             queues,
         ),
     ];
-    for (field, name, what, names) in named {
+    for (field, name, what, names) in named_queue {
         let place = operation.place_of(field);
         if !name.is_empty()
             && let Some((problem, near)) = unknown(place, name, what, &names)
@@ -390,5 +408,5 @@ pub(super) fn check_names(operation: &Fields<'_>, demand: &Demand, routes: Optio
 
 fn exchange_of(publish: &Publish) -> &str {
     let properties = publish.properties.as_deref();
-    properties.map_or("", |known| known.exchange.as_str())
+    properties.map_or("", |check_known_name| check_known_name.exchange.as_str())
 }

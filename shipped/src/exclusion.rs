@@ -1,41 +1,43 @@
-//! A critical section that at most one node is in: `CentralServer`, `TokenRing`, `LamportExclusion`, `RicartAgrawala` and `Maekawa`.
+//! Mutual exclusion algorithms: `CentralServer`, `TokenRing`, `LamportExclusion`, `RicartAgrawala` and `Maekawa`.
 
-use protocols::exclusion::{self as layers, Exclusion, MaekawaBug, Stay};
+use protocols::exclusion::{self as layers, AutoExit, Exclusion, MaekawaBug};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Fifo, Link, Perfect};
 use sim_core::kernel::protocol::Protocol;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 use super::bugs;
 use super::over::NO_CRASH;
 use scenarios::format::{
-    About, Cost, Fields, Form, Mark, Messages, Resilience, node, one_of, time,
+    FaultTolerance, Fields, Form, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo, node,
+    one_of, time,
 };
-use scenarios::recipe::Recipe;
+use scenarios::protocol_spec::ProtocolSpec;
 
-const REFUSED: Mark = Mark {
+const REFUSED: MarkInfo = MarkInfo {
     name: "exclusion_message_refused",
-    what: "a message made no sense to who received it",
+    description: "a node received an unexpected message",
 };
 
-/// The parameter that all of them have.
-fn stay(args: &mut Fields<'_>) -> Stay {
-    let doc = "how long a node stays inside, unless it is asked to leave before";
-    Stay::new(
+/// Parses `stay`, the time in the critical section, which all these algorithms accept.
+fn stay(args: &mut Fields<'_>) -> AutoExit {
+    let doc = "Time in the critical section, unless the workload exits earlier";
+    AutoExit::new(
         args.field(
             "stay",
             time()
-                .or(Span::from_millis(10))
+                .or(SimDuration::from_millis(10))
                 .vary(&[r#""0s""#, r#""1ms""#, r#""50ms""#]),
             doc,
         ),
     )
 }
 
-/// What an entry costs among `n` that all ask each other: so many messages with each of the others.
-const fn with_each(net: &'static str) -> Cost {
-    Cost {
-        form: "",
+/// Returns the cost of an entry that takes `net` messages, none of them to the node itself, and two communication
+/// steps.
+const fn with_each(net: &'static str) -> MessageCost {
+    MessageCost {
+        arguments: "",
         net,
         with_self: net,
         steps: "2",
@@ -43,36 +45,36 @@ const fn with_each(net: &'static str) -> Cost {
     }
 }
 
-/// Parameters of `CentralServer`, as scenarios write them.
+/// Parameters of `CentralServer`.
 #[derive(Clone, Copy, Debug)]
 pub struct CentralServer {
-    stay: Stay,
+    stay: AutoExit,
     server: NodeId,
 }
 
-impl Recipe for CentralServer {
-    const ABOUT: About = About {
+impl ProtocolSpec for CentralServer {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "CentralServer",
-        what: "a server lets in one after the other",
-        // For a node that is not the server.
-        messages: Messages::Exactly(&[with_each("3")]),
+        description: "mutual exclusion through a central lock server",
+        // The cost for a node other than the server.
+        messages: MessageComplexity::Exact(&[with_each("3")]),
         source: "Coulouris et al. 2011, 15.2",
-        layers: &["Stay", "CentralServer"],
+        layers: &["AutoExit", "CentralServer"],
     };
-    const MARKS: &'static [Mark] = &[REFUSED];
-    const WHILE_CALM: &'static [&'static str] = &["eventual_grant"];
+    const MARKS: &'static [MarkInfo] = &[REFUSED];
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["eventual_grant"];
     type Port = Exclusion;
     type Message = layers::CentralServerMessage;
     type Links = Perfect;
 
-    /// The server asks itself.
+    /// Returns `false` for the server, which sends its requests to itself.
     fn costs_as_stated(&self, node: NodeId) -> bool {
         node != self.server
     }
 
     fn read(args: &mut Fields<'_>) -> Self {
         let stay = stay(args);
-        let server = args.field("server", node().or(NodeId(0)), "who lets the others in");
+        let server = args.field("server", node().or(NodeId(0)), "Lock server node");
         CentralServer { stay, server }
     }
 
@@ -84,38 +86,38 @@ impl Recipe for CentralServer {
     }
 }
 
-/// Parameters of `TokenRing`, as scenarios write them.
+/// Parameters of `TokenRing`.
 #[derive(Clone, Copy, Debug)]
 pub struct TokenRing {
-    stay: Stay,
-    rest: Span,
+    stay: AutoExit,
+    rest: SimDuration,
 }
 
-impl Recipe for TokenRing {
-    const ABOUT: About = About {
+impl ProtocolSpec for TokenRing {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "TokenRing",
-        what: "who has the token may enter",
-        messages: Messages::About("n a round of the token, whether anybody enters or not"),
+        description: "mutual exclusion with a token on a ring",
+        messages: MessageComplexity::Approximate("n per circuit of the token, even when idle"),
         source: "Le Lann 1977",
-        layers: &["Stay", "TokenRing"],
+        layers: &["AutoExit", "TokenRing"],
     };
-    const MARKS: &'static [Mark] = &[REFUSED];
+    const MARKS: &'static [MarkInfo] = &[REFUSED];
     type Port = Exclusion;
     type Message = layers::Token;
     type Links = Perfect;
 
     fn read(args: &mut Fields<'_>) -> Self {
         let stay = stay(args);
-        let doc = "how long a node that does not want to enter keeps the token";
+        let doc = "Time that an idle node holds the token";
         let rest = args.field(
             "rest",
-            time().or(Span::from_millis(1)).vary(&[r#""5ms""#]),
+            time().or(SimDuration::from_millis(1)).vary(&[r#""5ms""#]),
             doc,
         );
         TokenRing { stay, rest }
     }
 
-    fn bears(&self, _: u32) -> Option<Resilience> {
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
         Some(NO_CRASH)
     }
 
@@ -127,25 +129,25 @@ impl Recipe for TokenRing {
     }
 }
 
-/// Parameters of `LamportExclusion`, as scenarios write them.
+/// Parameters of `LamportExclusion`.
 #[derive(Clone, Copy, Debug)]
 pub struct LamportExclusion {
-    stay: Stay,
+    stay: AutoExit,
 }
 
-impl Recipe for LamportExclusion {
-    const WHILE_CALM: &'static [&'static str] = &["request_order"];
-    const ABOUT: About = About {
+impl ProtocolSpec for LamportExclusion {
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["request_order"];
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "LamportExclusion",
-        what: "a queue of all who want to enter, at each node",
-        messages: Messages::Exactly(&[with_each("3*(n-1)")]),
+        description: "mutual exclusion with a replicated request queue",
+        messages: MessageComplexity::Exact(&[with_each("3*(n-1)")]),
         source: "Lamport 1978",
-        layers: &["Stay", "LamportExclusion"],
+        layers: &["AutoExit", "LamportExclusion"],
     };
-    const MARKS: &'static [Mark] = &[
-        Mark {
+    const MARKS: &'static [MarkInfo] = &[
+        MarkInfo {
             name: "lamport_out_of_order",
-            what: "a message came that is older than another of its sender",
+            description: "a message arrived out of timestamp order",
         },
         REFUSED,
     ];
@@ -158,7 +160,7 @@ impl Recipe for LamportExclusion {
         LamportExclusion { stay }
     }
 
-    fn bears(&self, _: u32) -> Option<Resilience> {
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
         Some(NO_CRASH)
     }
 
@@ -170,25 +172,25 @@ impl Recipe for LamportExclusion {
     }
 }
 
-/// Parameters of `RicartAgrawala`, as scenarios write them.
+/// Parameters of `RicartAgrawala`.
 #[derive(Clone, Copy, Debug)]
 pub struct RicartAgrawala {
-    stay: Stay,
+    stay: AutoExit,
 }
 
-impl Recipe for RicartAgrawala {
-    const WHILE_CALM: &'static [&'static str] = &["request_order"];
-    const ABOUT: About = About {
+impl ProtocolSpec for RicartAgrawala {
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["request_order"];
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "RicartAgrawala",
-        what: "who wants to enter asks all others",
-        messages: Messages::Exactly(&[with_each("2*(n-1)")]),
+        description: "mutual exclusion with permission from all other nodes",
+        messages: MessageComplexity::Exact(&[with_each("2*(n-1)")]),
         source: "Ricart, Agrawala 1981",
-        layers: &["Stay", "RicartAgrawala"],
+        layers: &["AutoExit", "RicartAgrawala"],
     };
-    const MARKS: &'static [Mark] = &[
-        Mark {
+    const MARKS: &'static [MarkInfo] = &[
+        MarkInfo {
             name: "reply_deferred",
-            what: "a node lets another wait, as it is inside or was first",
+            description: "a node deferred its reply because it is in the critical section or has priority",
         },
         REFUSED,
     ];
@@ -201,7 +203,7 @@ impl Recipe for RicartAgrawala {
         RicartAgrawala { stay }
     }
 
-    fn bears(&self, _: u32) -> Option<Resilience> {
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
         Some(NO_CRASH)
     }
 
@@ -213,25 +215,27 @@ impl Recipe for RicartAgrawala {
     }
 }
 
-/// Parameters of `Maekawa`, as scenarios write them.
+/// Parameters of `Maekawa`.
 #[derive(Clone, Copy, Debug)]
 pub struct Maekawa {
-    stay: Stay,
+    stay: AutoExit,
     bug: Option<MaekawaBug>,
 }
 
-impl Recipe for Maekawa {
-    const ABOUT: About = About {
+impl ProtocolSpec for Maekawa {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "Maekawa",
-        what: "who wants to enter asks a quorum: a row and a column",
-        messages: Messages::About("6*(sqrt(n)-1), up to 10*(sqrt(n)-1) if others want to enter"),
+        description: "mutual exclusion with grid quorums",
+        messages: MessageComplexity::Approximate(
+            "6*(sqrt(n)-1), up to 10*(sqrt(n)-1) under contention",
+        ),
         source: "Maekawa 1985, Sanders 1987",
-        layers: &["Stay", "Maekawa"],
+        layers: &["AutoExit", "Maekawa"],
     };
-    const MARKS: &'static [Mark] = &[
-        Mark {
+    const MARKS: &'static [MarkInfo] = &[
+        MarkInfo {
             name: "lock_relinquished",
-            what: "a node gave back the leave of another, as somebody else was first",
+            description: "a node relinquished a lock to a request with higher priority",
         },
         REFUSED,
     ];
@@ -245,11 +249,11 @@ impl Recipe for Maekawa {
         let bug = one_of(mistakes).explained(&bugs::MAEKAWA);
         Maekawa {
             stay,
-            bug: args.optional("bug", bug, "a mistake to be made"),
+            bug: args.optional("bug", bug, "Bug to plant in the protocol"),
         }
     }
 
-    fn bears(&self, _: u32) -> Option<Resilience> {
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
         Some(NO_CRASH)
     }
 

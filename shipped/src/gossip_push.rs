@@ -1,4 +1,4 @@
-//! `PushGossip`: tell a few others what is heard for the first time.
+//! `PushGossip`: each node forwards a new message to a few random peers.
 
 use protocols::gossip::{Data, Fanout, Push};
 use protocols::multicast::{Multicast, Probabilistic};
@@ -7,27 +7,27 @@ use sim_core::kernel::port::{FairLoss, Link};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 
-use scenarios::format::{About, Fields, Form, Messages, number, one_of};
-use scenarios::recipe::Recipe;
+use scenarios::format::{Fields, Form, MessageComplexity, ProtocolInfo, number, one_of};
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// Parameters of `PushGossip`, as scenarios write them.
+/// Parameters of `PushGossip`.
 #[derive(Clone, Copy, Debug)]
 pub struct PushGossip {
     fanout: Fanout,
 }
 
-/// Is the fanout always the same?
+/// The choice between a fixed and a random fanout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Draw {
     Fixed,
     Random,
 }
 
-impl Recipe for PushGossip {
-    const ABOUT: About = About {
+impl ProtocolSpec for PushGossip {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "PushGossip",
-        what: "tell a few others what is heard for the first time",
-        messages: Messages::About("fanout * (nodes that are reached)"),
+        description: "push gossip: forward each new message to random peers",
+        messages: MessageComplexity::Approximate("fanout * (nodes reached)"),
         source: "Eugster et al. 2004",
         layers: &["Push"],
     };
@@ -36,15 +36,15 @@ impl Recipe for PushGossip {
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let doc = "how many others each node tells; a fixed one is rounded to a whole number";
+        let doc =
+            "Number of peers that each node gossips to; rounded to an integer for `draw: Fixed`";
         let fanout = args.field(
             "fanout",
             number(0.0..=4_000.0).or(3.0).vary(&["4", "6"]),
             doc,
         );
         let draw = one_of([Draw::Fixed, Draw::Random]).or(Draw::Fixed);
-        let doc =
-            "always as many others, or each other with the same probability, `fanout` on average";
+        let doc = "Whether the fanout is fixed, or each peer is chosen independently with a mean of `fanout`";
         let draw = args.field("draw", draw, doc);
         let scaled = |by: f64| (fanout * by).round();
         PushGossip {
@@ -63,11 +63,11 @@ impl Recipe for PushGossip {
     }
 }
 
-/// A number that was rounded and lies in the range of its type.
+/// Converts a number that is already rounded and within the range of `u32`.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
-    reason = "read in a range that fits, and rounded"
+    reason = "the value is rounded and its range fits"
 )]
 fn whole(number: f64) -> u32 {
     number as u32

@@ -1,36 +1,40 @@
-//! `RumorMongering` and `AntiEntropy`: the epidemics that go by rounds.
+//! `RumorMongering` and `AntiEntropy`: round-based epidemic protocols.
 
 use protocols::gossip::{
-    AntiEntropy as Comparer, AntiEntropyMessage, AntiEntropySettings, Contact, Decisions, Exchange,
-    Interest, Judging, Rounds, RumorMessage, RumorMongering as Monger, RumorSettings,
+    AntiEntropy as Comparer, AntiEntropyMessage, AntiEntropySettings, ContactMode, ExchangeMode,
+    FeedbackMode, LossOfInterest, RoundModel, Rounds, RumorMessage, RumorMongering as Monger,
+    RumorSettings,
 };
 use protocols::multicast::{Multicast, Probabilistic};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
-use scenarios::format::{About, Fields, Form, Messages, one_of, time_above_zero, whole};
-use scenarios::recipe::Recipe;
+use scenarios::format::{
+    Fields, Form, MessageComplexity, ProtocolInfo, one_of, time_above_zero, whole,
+};
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// How long a round takes, unless a scenario says otherwise.
-const PERIOD: Span = Span::from_millis(100);
+/// The default round length.
+const PERIOD: SimDuration = SimDuration::from_millis(100);
 
-/// What both go by: the length of a round, and on what decisions in it rest.
+/// The settings that both protocols share: the round length and the round model.
 #[derive(Clone, Copy, Debug)]
 struct RoundSettings {
-    period: Span,
-    decisions: Decisions,
+    period: SimDuration,
+    decisions: RoundModel,
 }
 
 impl RoundSettings {
     fn read(args: &mut Fields<'_>) -> RoundSettings {
-        let doc = "how long a round takes: it begins at every multiple of the monotonic clock, and with `decisions: Snapshot` delays are to be below a third of it";
+        let doc = "Round length; rounds start at its multiples on the monotonic clock. `decisions: Snapshot` needs delays below a third of it.";
         let period = args.field("period", time_above_zero().or(PERIOD), doc);
-        use Decisions::{Asynchronous, Immediate, Snapshot};
+        use RoundModel::{Asynchronous, Immediate, Snapshot};
         let decisions = one_of([Snapshot, Immediate, Asynchronous]).or(Snapshot);
-        let doc = "what is known: when the round began, or at the moment of a contact (which then is a random one); Asynchronous: the same, without common rounds, each node making a contact once a period on average";
+        let doc = "State that a contact uses: that at the start of the round (Snapshot) or at a random contact time \
+            (Immediate). Asynchronous is Immediate without common rounds, with one contact per period on average.";
         let decisions = args.field(
             "decisions",
             decisions.vary(&["Immediate", "Asynchronous"]),
@@ -44,9 +48,10 @@ impl RoundSettings {
     }
 }
 
-fn contact(args: &mut Fields<'_>) -> Contact {
-    let contact = one_of([Contact::Push, Contact::Pull, Contact::PushPull]).or(Contact::Push);
-    let doc = "who tells whom: whoever makes the contact, whoever is asked, or both";
+fn contact(args: &mut Fields<'_>) -> ContactMode {
+    let contact =
+        one_of([ContactMode::Push, ContactMode::Pull, ContactMode::PushPull]).or(ContactMode::Push);
+    let doc = "Direction of an exchange: the initiator sends, the peer sends, or both do";
     args.field(
         "contact",
         contact.vary(&["Pull", "PushPull"]).forfeits(&["quiescent"]),
@@ -54,20 +59,20 @@ fn contact(args: &mut Fields<'_>) -> Contact {
     )
 }
 
-/// Parameters of `RumorMongering`, as scenarios write them.
+/// Parameters of `RumorMongering`.
 #[derive(Clone, Copy, Debug)]
 pub struct RumorMongering {
     settings: RumorSettings,
     rounds: RoundSettings,
 }
 
-impl Recipe for RumorMongering {
+impl ProtocolSpec for RumorMongering {
     // A node drops a rumor only after feedback, which crashed nodes never send.
-    const WHILE_CALM: &'static [&'static str] = &["quiescent"];
-    const ABOUT: About = About {
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["quiescent"];
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "RumorMongering",
-        what: "tell a rumour until too many knew it",
-        messages: Messages::About("n m of the rumour, where e^(-m) of all are left out"),
+        description: "epidemic gossip that stops when nodes lose interest",
+        messages: MessageComplexity::Approximate("n*m rumor messages for a residue of e^(-m)"),
         source: "Demers et al. 1987",
         layers: &["RumorMongering"],
     };
@@ -77,27 +82,32 @@ impl Recipe for RumorMongering {
 
     fn read(args: &mut Fields<'_>) -> Self {
         let contact = contact(args);
-        let judging = one_of([Judging::Feedback, Judging::Blind]).or(Judging::Feedback);
-        let doc = "what counts against a rumour: that the other knew it, or every contact";
-        let judging = args.field("judging", judging, doc);
-        use Interest::{Accumulate, Coin, Reset};
-        let interest = one_of([Coin, Accumulate, Reset]).or(Reset);
-        let doc = "it is dropped with probability 1/k each time, at k in all, or at k in a row";
-        let interest = args.field("interest", interest.vary(&["Coin", "Accumulate"]), doc);
-        let doc = "how much has to count against a rumour";
+        let feedback =
+            one_of([FeedbackMode::Feedback, FeedbackMode::Blind]).or(FeedbackMode::Feedback);
+        let doc = "Contacts that count toward losing interest: those whose peer already had the rumor, or all";
+        let feedback = args.field("judging", feedback, doc);
+        use LossOfInterest::{Accumulate, Coin, Reset};
+        let loss_of_interest = one_of([Coin, Accumulate, Reset]).or(Reset);
+        let doc = "Rule for losing interest: with probability 1/k per counted contact, after k in total, or after k in a row";
+        let loss_of_interest = args.field(
+            "interest",
+            loss_of_interest.vary(&["Coin", "Accumulate"]),
+            doc,
+        );
+        let doc = "Parameter k of the rule for losing interest";
         let k = args.field("k", whole(1..=1_000_000).or(2).vary(&["3", "5"]), doc);
         RumorMongering {
             settings: RumorSettings {
                 contact,
-                judging,
-                interest,
+                feedback,
+                loss_of_interest,
                 k,
             },
             rounds: RoundSettings::read(args),
         }
     }
 
-    fn period(&self) -> Option<Span> {
+    fn period(&self) -> Option<SimDuration> {
         Some(self.rounds.period)
     }
 
@@ -109,19 +119,19 @@ impl Recipe for RumorMongering {
     }
 }
 
-/// Parameters of `AntiEntropy`, as scenarios write them.
+/// Parameters of `AntiEntropy`.
 #[derive(Clone, Copy, Debug)]
 pub struct AntiEntropy {
     settings: AntiEntropySettings,
     rounds: RoundSettings,
 }
 
-impl Recipe for AntiEntropy {
-    const ABOUT: About = About {
+impl ProtocolSpec for AntiEntropy {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "AntiEntropy",
-        what: "compare all that is known with a random other, every round",
-        messages: Messages::About(
-            "n-1 of an update if it pulls with digests, which go on for ever",
+        description: "epidemic gossip that reconciles state with a random peer each round",
+        messages: MessageComplexity::Approximate(
+            "n-1 per update when pulling, plus digests in every round",
         ),
         source: "Demers et al. 1987",
         layers: &["AntiEntropy"],
@@ -132,22 +142,22 @@ impl Recipe for AntiEntropy {
 
     fn read(args: &mut Fields<'_>) -> Self {
         let contact = contact(args);
-        let exchange = one_of([Exchange::Digest, Exchange::State]).or(Exchange::Digest);
-        let doc = "what is sent: names, and then what is missing; or all that is known";
+        let exchange = one_of([ExchangeMode::Digest, ExchangeMode::State]).or(ExchangeMode::Digest);
+        let doc = "Data exchanged: digests followed by the missing updates, or the full state";
         let exchange = args.field("exchange", exchange.vary(&["State"]), doc);
-        let doc = "a node that has heard nothing new for so many rounds makes no more contacts; it always does if this is left out";
-        let patience = args.optional("patience", whole(1..=1_000_000), doc);
+        let doc = "Number of rounds without new updates after which a node stops initiating contacts. Default: unlimited.";
+        let max_idle_rounds = args.optional("patience", whole(1..=1_000_000), doc);
         AntiEntropy {
             settings: AntiEntropySettings {
                 contact,
                 exchange,
-                patience,
+                max_idle_rounds,
             },
             rounds: RoundSettings::read(args),
         }
     }
 
-    fn period(&self) -> Option<Span> {
+    fn period(&self) -> Option<SimDuration> {
         Some(self.rounds.period)
     }
 

@@ -1,41 +1,41 @@
-//! `InSyncReplicas`: a partitioned log on several brokers, of which one leads.
+//! `InSyncReplicas`: a partitioned log with leader-follower replication, as in Kafka.
 
-use protocols::messaging::{Cluster, Messaging, Producer, ProducerSettings};
-use protocols::partitioned_log::in_sync::{Acks, Client, Message, Server, ServerSettings};
-use protocols::partitioned_log::{Member, MemberSettings};
+use protocols::messaging::{Messaging, MessagingCluster, Producer, ProducerSettings};
+use protocols::partitioned_log::in_sync::{Acks, IsrServer, LeaderRouter, Message, ServerSettings};
+use protocols::partitioned_log::{LogConsumer, LogConsumerSettings};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link, Req};
 use sim_core::kernel::property::Metric;
 use sim_core::kernel::protocol::Protocol;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 use super::partitioned_log::{Log, PartitionedLog, check_record};
-use super::queue::{ALL_COME_BACK, MANY};
+use super::queue::{ALL_RESTART, MAX_COUNT};
 use scenarios::format::{
-    About, Beginning, FaultFamily, Fields, Form, Mark, Messages, Resilience, flag, one_of,
-    time_above_zero, whole,
+    FaultFamily, FaultTolerance, Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo, Template,
+    flag, one_of, time_above_zero, whole,
 };
-use scenarios::recipe::Recipe;
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// Who decides who leads.
+/// The controller node, which elects the leader.
 const CONTROLLER: NodeId = NodeId(0);
 
-/// Its parameters.
+/// Parameters of `InSyncReplicas`.
 #[derive(Clone, Debug)]
 pub struct InSyncReplicas {
     consumers: u32,
     server: ServerSettings,
-    member: MemberSettings,
+    member: LogConsumerSettings,
     producer: ProducerSettings,
 }
 
-impl Recipe for InSyncReplicas {
+impl ProtocolSpec for InSyncReplicas {
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: About = About {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "InSyncReplicas",
-        what: "a partitioned log with a leader, and followers in sync",
-        messages: Messages::About("6 a record, and 2 a write and follower"),
+        description: "Kafka-style partitioned log with in-sync replicas (ISR)",
+        messages: MessageComplexity::Approximate("6 per record, plus 2 per write and follower"),
         source: "Wang et al. 2015; Apache Kafka",
         layers: &["Client, Broker or Controller"],
     };
@@ -46,83 +46,80 @@ impl Recipe for InSyncReplicas {
         "unclean_election",
         "truncated",
     ];
-    const MARKS: &'static [Mark] = &[
-        Mark {
+    const MARKS: &'static [MarkInfo] = &[
+        MarkInfo {
             name: "elected",
-            what: "a broker begins to lead",
+            description: "a broker became the leader",
         },
-        Mark {
+        MarkInfo {
             name: "unclean_election",
-            what: "an out-of-sync broker was elected, so records that it lacks are lost",
+            description: "an out-of-sync broker was elected, so records that it lacks are lost",
         },
-        Mark {
+        MarkInfo {
             name: "truncated",
-            what: "a broker truncated records that the new leader lacks",
+            description: "a broker truncated records that the new leader lacks",
         },
-        Mark {
+        MarkInfo {
             name: "too_few_in_sync",
-            what: "the leader does not take a record, for fewer brokers than `min_in_sync` would have it",
+            description: "the leader rejected a record because fewer than `min_in_sync` replicas are in sync",
         },
-        Mark {
+        MarkInfo {
             name: "rebalanced",
-            what: "a group of consumers has changed, and who reads which partition",
+            description: "a consumer group rebalanced its partitions",
         },
-        Mark {
+        MarkInfo {
             name: "commit_refused",
-            what: "a consumer has read what belongs to another by now, and its offset does not count",
+            description: "an offset commit was rejected because the partition has been reassigned",
         },
         PartitionedLog::MARKS[2],
         PartitionedLog::MARKS[3],
         PartitionedLog::MARKS[5],
         PartitionedLog::MARKS[6],
-        Mark {
+        MarkInfo {
             name: "broker_message_refused",
-            what: "a message made no sense to who received it",
+            description: "a node received an unexpected message",
         },
     ];
-    const LEVELS: &'static [Metric] = &[
-        PartitionedLog::LEVELS[0],
-        PartitionedLog::LEVELS[1],
-        Metric::level("in_sync", "brokers that have all that is confirmed"),
+    const GAUGES: &'static [Metric] = &[
+        PartitionedLog::GAUGES[0],
+        PartitionedLog::GAUGES[1],
+        Metric::gauge("in_sync", "number of in-sync replicas"),
     ];
-    const BEGINNING: Beginning = Beginning {
+    const TEMPLATE: Template = Template {
         parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",
-        ..Beginning::PATIENT
+        ..Template::LONG_DEADLINE
     };
-    type Port = Cluster<Messaging>;
+    type Port = MessagingCluster<Messaging>;
     type Message = Message;
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let doc = "how many nodes are brokers, from node 1 on; node 0 is the controller, which decides who of them leads; one that has said nothing for a `session` is replaced";
-        let mut brokers = args.field("brokers", whole(1..=MANY).or(1), doc);
-        let doc = "how many nodes are consumers, behind the brokers; all others are producers";
-        let mut consumers = args.field("consumers", whole(1..=MANY).or(1), doc);
+        let doc = "Number of brokers, starting at node 1. Node 0 is the controller, which replaces a leader that is silent for a `session`.";
+        let mut brokers = args.field("brokers", whole(1..=MAX_COUNT).or(1), doc);
+        let doc = "Number of consumers, after the brokers; the remaining nodes are producers";
+        let mut consumers = args.field("consumers", whole(1..=MAX_COUNT).or(1), doc);
         let serve = u64::from(brokers) + u64::from(consumers);
-        if !args.has_nodes_beside("the controller", "brokers", brokers.into())
-            || !args.has_nodes_beside("the controller and the brokers", "consumers", serve)
+        if !args.has_nodes_excluding("the controller", "brokers", brokers.into())
+            || !args.has_nodes_excluding("the controller and the brokers", "consumers", serve)
         {
             (brokers, consumers) = (1, 1);
         }
-        let doc = "who has to have a record before it is accepted: nobody, the leader, or all brokers in sync";
+        let doc = "Replicas that must have a record before it is acknowledged: none, the leader, or all in-sync replicas";
         let acks = one_of([Acks::None, Acks::Leader, Acks::All]).or(Acks::All);
         let acks = args.field("acks", acks, doc);
-        let doc = "who has to have the offset up to which the group has read before it reads on: the leader, or all brokers in sync; what only \
-                   the leader knew is read again when another leads";
+        let doc = "Replicas that must have a committed offset before the group continues: the leader, or all in-sync \
+            replicas. With `Leader`, a failover can repeat records.";
         let offset_acks = one_of([Acks::Leader, Acks::All]).or(Acks::All);
         let offset_acks = args.field("offset_acks", offset_acks, doc);
-        let doc = "the leader takes no records while fewer brokers are in sync, itself included; only with `acks: All`";
-        let min_in_sync = args.field("min_in_sync", whole(1..=MANY).or(1), doc);
-        let doc =
-            "if no broker in sync is left, another may lead: records are lost, and not only late";
-        let unclean = args.field("unclean", flag().or(false), doc);
-        let doc =
-            "a broker that has not caught up with the leader for so long is in sync no longer";
-        let lag = time_above_zero().or(Span::from_secs(30));
-        let lag_max = args.field("lag_max", lag.vary(&[r#""1s""#, r#""3s""#]), doc);
-        let doc = "how long a broker collects what it has to write, and answers before it is on the disk; without it, it writes each record \
-                   before it answers";
-        let flush = args.optional("flush", time_above_zero(), doc);
+        let doc = "Minimum number of in-sync replicas, including the leader, to accept a record; applies only to `acks: All`";
+        let min_insync_replicas = args.field("min_in_sync", whole(1..=MAX_COUNT).or(1), doc);
+        let doc = "Whether an out-of-sync broker may become the leader (unclean leader election), which can lose records";
+        let unclean_leader_election = args.field("unclean", flag().or(false), doc);
+        let doc = "Time after which a lagging follower is removed from the in-sync replicas";
+        let lag = time_above_zero().or(SimDuration::from_secs(30));
+        let max_replica_lag = args.field("lag_max", lag.vary(&[r#""1s""#, r#""3s""#]), doc);
+        let doc = "Flush interval; records are acknowledged before they are on disk. Default: write each record before acknowledging it.";
+        let flush_interval = args.optional("flush", time_above_zero(), doc);
         let Log {
             broker,
             member,
@@ -135,15 +132,15 @@ impl Recipe for InSyncReplicas {
                 brokers,
                 acks,
                 offset_acks,
-                min_in_sync,
-                unclean,
-                lag_max,
-                flush,
+                min_insync_replicas,
+                unclean_leader_election,
+                max_replica_lag,
+                flush_interval,
                 broker,
             },
             member,
             producer: ProducerSettings {
-                waits: acks != Acks::None,
+                await_confirms: acks != Acks::None,
                 ..producer
             },
         }
@@ -153,19 +150,19 @@ impl Recipe for InSyncReplicas {
         check_record(operation, request, self.server.broker.groups.count);
     }
 
-    fn bears(&self, _: u32) -> Option<Resilience> {
-        let (brokers, needed) = (self.server.brokers, self.server.min_in_sync);
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
+        let (brokers, needed) = (self.server.brokers, self.server.min_insync_replicas);
         if self.server.acks != Acks::All || needed < 2 {
-            return Some(ALL_COME_BACK);
+            return Some(ALL_RESTART);
         }
-        Some(Resilience {
-            faulty: (needed - 1).min(brokers.saturating_sub(needed)),
-            rule: "`min_in_sync` are left, and one of them has all",
+        Some(FaultTolerance {
+            max_faulty: (needed - 1).min(brokers.saturating_sub(needed)),
+            rule: "`min_in_sync` replicas remain, one of them with all records",
             among: (1, brokers),
         })
     }
 
-    /// Producers do.
+    /// Returns whether `node` is a producer.
     fn takes_requests(&self, node: NodeId) -> bool {
         node.0 > self.server.brokers + self.consumers
     }
@@ -180,7 +177,7 @@ impl Recipe for InSyncReplicas {
     }
 
     fn excludes(&self, family: FaultFamily) -> Option<&'static str> {
-        (family == FaultFamily::Crashes && !self.server.unclean)
+        (family == FaultFamily::Crashes && !self.server.unclean_leader_election)
             .then_some("no leader can be elected until the last in-sync replica restarts")
     }
 
@@ -189,12 +186,12 @@ impl Recipe for InSyncReplicas {
         node: NodeId,
     ) -> impl Protocol<Offers = Self::Port, Needs = Link<Message, FairLoss>> {
         if self.takes_requests(node) {
-            Either::Left(Client::new(Producer::new(self.producer), 1))
+            Either::Left(LeaderRouter::new(Producer::new(self.producer), 1))
         } else if node.0 <= self.server.brokers {
-            Either::Right(Either::Left(Server::new(self.server)))
+            Either::Right(Either::Left(IsrServer::new(self.server)))
         } else {
-            let member = Member::new(self.member);
-            Either::Right(Either::Right(Client::new(member, 1)))
+            let member = LogConsumer::new(self.member);
+            Either::Right(Either::Right(LeaderRouter::new(member, 1)))
         }
     }
 }

@@ -1,45 +1,48 @@
-//! `IpMulticast`: one frame to the group, and repairs.
+//! `IpMulticast`: sends one packet to the group and repairs losses with NACKs or ACKs.
 
-use protocols::multicast::ip::{Frame, IpMulticast as Layer, Repair, Repairers, Settings};
+use protocols::multicast::ip::{
+    IpMulticast as Layer, IpMulticastMessage, RepairMode, RepairSource, Settings,
+};
 use protocols::multicast::{BestEffort, Multicast};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 use scenarios::format::{
-    About, Beginning, Cost, Fields, Form, Mark, Messages, one_named, time_above_zero, whole,
+    Fields, Form, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo, Template, one_named,
+    time_above_zero, whole,
 };
-use scenarios::recipe::Recipe;
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// Parameters of `IpMulticast`, as scenarios write them.
+/// Parameters of `IpMulticast`.
 #[derive(Clone, Copy, Debug)]
 pub struct IpMulticast {
     settings: Settings,
 }
 
-impl Recipe for IpMulticast {
-    const ABOUT: About = About {
+impl ProtocolSpec for IpMulticast {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "IpMulticast",
-        what: "send one frame to the group, repair what is lost",
-        messages: Messages::Exactly(&[
-            Cost {
-                form: "repair: Nacks",
+        description: "reliable IP multicast with NACK or ACK repair",
+        messages: MessageComplexity::Exact(&[
+            MessageCost {
+                arguments: "repair: Nacks",
                 net: "n-1",
                 with_self: "n-1",
                 steps: "1",
                 kinds: &["Data", "Nack"],
             },
-            Cost {
-                form: "repair: Peers",
+            MessageCost {
+                arguments: "repair: Peers",
                 net: "n-1",
                 with_self: "n-1",
                 steps: "1",
                 kinds: &["Data", "Nack", "Request", "Repair"],
             },
-            Cost {
-                form: "repair: Acks",
+            MessageCost {
+                arguments: "repair: Acks",
                 net: "2*(n-1)",
                 with_self: "2*(n-1)",
                 steps: "1",
@@ -49,52 +52,53 @@ impl Recipe for IpMulticast {
         source: "CDK 15.4.2; SRM, Floyd et al. 1997",
         layers: &["IpMulticast"],
     };
-    const MARKS: &'static [Mark] = &[
-        Mark {
+    const MARKS: &'static [MarkInfo] = &[
+        MarkInfo {
             name: "cast_repaired",
-            what: "a caster sent a message again",
+            description: "the sender retransmitted a message",
         },
-        Mark {
+        MarkInfo {
             name: "cast_too_old",
-            what: "a caster no longer had a message that somebody lacked",
+            description: "the sender no longer had a requested message",
         },
-        Mark {
+        MarkInfo {
             name: "gap_given_up",
-            what: "a receiver no longer waits for a message, as it is older than those that are kept",
+            description: "a receiver skipped a missing message that is older than the history",
         },
-        Mark {
+        MarkInfo {
             name: "peer_repaired",
-            what: "a receiver sent a message that it held, in place of the caster",
+            description: "a receiver retransmitted a message on behalf of the sender",
         },
     ];
-    const BEGINNING: Beginning = Beginning::PATIENT;
+    const TEMPLATE: Template = Template::LONG_DEADLINE;
     type Port = Multicast<Text, BestEffort>;
-    type Message = Frame<Text>;
+    type Message = IpMulticastMessage<Text>;
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
         let repair = one_named([
-            ("Nacks", Repair::Nacks(Repairers::Caster)),
-            ("Peers", Repair::Nacks(Repairers::Everybody)),
-            ("Acks", Repair::Acks),
+            ("Nacks", RepairMode::Nacks(RepairSource::Sender)),
+            ("Peers", RepairMode::Nacks(RepairSource::AnyMember)),
+            ("Acks", RepairMode::Acks),
         ]);
-        let repair = repair.or(Repair::Nacks(Repairers::Caster));
-        let doc = "receivers ask the caster for what they lack, or each other too, or acknowledge what they have";
+        let repair = repair.or(RepairMode::Nacks(RepairSource::Sender));
+        let doc =
+            "Repair method: NACKs to the sender, NACKs to all peers, or positive acknowledgments";
         let repair = args.field("repair", repair.vary(&["Peers", "Acks"]), doc);
-        let doc = "how long is waited before a message is repeated or asked for; how often a caster tells its last number";
-        let every = args.field(
+        let doc = "Interval between retransmissions, NACKs, and announcements of the sender's last sequence number";
+        let period = args.field(
             "every",
             time_above_zero()
-                .or(Span::from_secs(1))
+                .or(SimDuration::from_secs(1))
                 .vary(&[r#""200ms""#, r#""500ms""#]),
             doc,
         );
-        let doc = "how many of the last messages of a caster can be sent again";
+        let doc = "Number of recent messages per sender that are kept for retransmission";
         let history = args.field("history", whole(1..=1_024).or(256), doc);
         IpMulticast {
             settings: Settings {
                 repair,
-                every,
+                period,
                 history,
             },
         }
@@ -103,7 +107,7 @@ impl Recipe for IpMulticast {
     fn layers(
         self,
         _: NodeId,
-    ) -> impl Protocol<Offers = Self::Port, Needs = Link<Frame<Text>, FairLoss>> {
+    ) -> impl Protocol<Offers = Self::Port, Needs = Link<IpMulticastMessage<Text>, FairLoss>> {
         Layer::new(self.settings)
     }
 }

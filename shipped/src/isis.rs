@@ -1,10 +1,10 @@
-//! `IsisMulticast`: one order for all, agreed on message by message.
+//! `IsisMulticast`: total order broadcast in which the nodes agree on a priority for each message.
 
-use protocols::link::Itself;
+use protocols::link::IdentityLink;
 use protocols::multicast::{
     AnyMulticast, AnyMulticastMessage, BestEffort, Multicast, MulticastKind, TotalOrder,
 };
-use protocols::order::{Isis, IsisMessage, Proposal};
+use protocols::order::{Isis, IsisMessage, PriorityProposal};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Link, Perfect};
@@ -13,47 +13,49 @@ use sim_core::kernel::text::Text;
 
 use super::over::{CHOSEN, MULTICAST_MISPLACED, NO_CRASH, RELAY_SAVED_A_NODE, over};
 
-use scenarios::format::{About, Cost, Fields, Mark, Messages, Resilience};
-use scenarios::recipe::Recipe;
+use scenarios::format::{
+    FaultTolerance, Fields, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo,
+};
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// Parameters of `IsisMulticast`, as scenarios write them.
+/// Parameters of `IsisMulticast`.
 #[derive(Clone, Copy, Debug)]
 pub struct IsisMulticast {
     over: MulticastKind,
 }
 
-impl Recipe for IsisMulticast {
-    const ABOUT: About = About {
+impl ProtocolSpec for IsisMulticast {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "IsisMulticast",
-        what: "everybody proposes a place in the order, the highest is final",
-        messages: Messages::Exactly(&[Cost {
-            form: "",
+        description: "total order broadcast by agreed priorities (ISIS)",
+        messages: MessageComplexity::Exact(&[MessageCost {
+            arguments: "",
             net: "3*(n-1)",
             with_self: "3*n",
             steps: "3",
             kinds: &[],
         }]),
         source: "Birman, Joseph 1987",
-        layers: &["Isis", "Itself beside", CHOSEN],
+        layers: &["Isis", "IdentityLink beside", CHOSEN],
     };
-    const MARKS: &'static [Mark] = &[
-        Mark {
+    const MARKS: &'static [MarkInfo] = &[
+        MarkInfo {
             name: "isis_agreed",
-            what: "a caster has all proposals for a message",
+            description: "the sender received all proposed priorities for a message",
         },
-        Mark {
+        MarkInfo {
             name: "isis_waited",
-            what: "a message has its place, but another may still come first",
+            description: "a message has its final priority but waits for an undecided one",
         },
-        Mark {
+        MarkInfo {
             name: "isis_refused",
-            what: "a proposal or a place was not possible, or a message came again",
+            description: "a proposal or priority was invalid, or a message was a duplicate",
         },
         MULTICAST_MISPLACED,
         RELAY_SAVED_A_NODE,
     ];
     type Port = Multicast<Text, TotalOrder>;
-    type Message = Either<Proposal, AnyMulticastMessage<IsisMessage<Text>>>;
+    type Message = Either<PriorityProposal, AnyMulticastMessage<IsisMessage<Text>>>;
     type Links = Perfect;
 
     fn read(args: &mut Fields<'_>) -> Self {
@@ -62,7 +64,7 @@ impl Recipe for IsisMulticast {
         }
     }
 
-    fn bears(&self, _: u32) -> Option<Resilience> {
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
         Some(NO_CRASH)
     }
 
@@ -70,6 +72,6 @@ impl Recipe for IsisMulticast {
         self,
         _: NodeId,
     ) -> impl Protocol<Offers = Self::Port, Needs = Link<Self::Message, Perfect>> {
-        Isis::<_, BestEffort>::new().over(Itself::new().beside(AnyMulticast::new(self.over)))
+        Isis::<_, BestEffort>::new().over(IdentityLink::new().beside(AnyMulticast::new(self.over)))
     }
 }

@@ -1,26 +1,28 @@
-//! `LamportMulticast`: one order for all, by Lamport's timestamps.
+//! `LamportMulticast`: total order broadcast by Lamport timestamps.
 
 use protocols::multicast::{Multicast, TotalOrder};
-use protocols::order::{LamportOrder, Timestamped};
+use protocols::order::{LamportOrder, LamportOrderMessage};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Fifo, Link};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 
 use super::over::NO_CRASH;
-use scenarios::format::{About, Cost, Fields, Mark, Messages, Resilience};
-use scenarios::recipe::Recipe;
+use scenarios::format::{
+    FaultTolerance, Fields, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo,
+};
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// Parameters of `LamportMulticast`, as scenarios write them.
+/// The `LamportMulticast` protocol, which has no parameters.
 #[derive(Clone, Copy, Debug)]
 pub struct LamportMulticast;
 
-impl Recipe for LamportMulticast {
-    const ABOUT: About = About {
+impl ProtocolSpec for LamportMulticast {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "LamportMulticast",
-        what: "Lamport's timestamps: the oldest message once everybody is past it",
-        messages: Messages::Exactly(&[Cost {
-            form: "",
+        description: "total order broadcast by Lamport timestamps",
+        messages: MessageComplexity::Exact(&[MessageCost {
+            arguments: "",
             net: "n*(n-1)",
             with_self: "n*(n-1)",
             steps: "2",
@@ -29,25 +31,25 @@ impl Recipe for LamportMulticast {
         source: "Lamport 1978",
         layers: &["LamportOrder"],
     };
-    const MARKS: &'static [Mark] = &[
-        Mark {
+    const MARKS: &'static [MarkInfo] = &[
+        MarkInfo {
             name: "lamport_out_of_order",
-            what: "a message came that is older than another of its sender",
+            description: "a message arrived out of timestamp order",
         },
-        Mark {
+        MarkInfo {
             name: "lamport_refused",
-            what: "a message came from a time that no clock reaches",
+            description: "a message had an invalid timestamp",
         },
     ];
     type Port = Multicast<Text, TotalOrder>;
-    type Message = Timestamped<Text>;
+    type Message = LamportOrderMessage<Text>;
     type Links = Fifo;
 
     fn read(_: &mut Fields<'_>) -> Self {
         LamportMulticast
     }
 
-    fn bears(&self, _: u32) -> Option<Resilience> {
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
         Some(NO_CRASH)
     }
 

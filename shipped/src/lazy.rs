@@ -1,31 +1,31 @@
-//! `LazyMulticast`: relay the messages of those who have crashed.
+//! `LazyMulticast`: reliable broadcast that relays only the messages of crashed senders.
 
-use protocols::detector::{ExcludeOnTimeout, Heartbeat};
-use protocols::multicast::{Basic, Lazy, Multicast, Reliable, Stamped};
+use protocols::detector::{ExcludeOnTimeout, HeartbeatMessage};
+use protocols::multicast::{Basic, DataMessage, Lazy, Multicast, Reliable};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Link, Perfect};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 use super::crash_detection::{PROCESS_DETECTED, detect_every};
 use super::over::RELAY_SAVED_A_NODE;
-use scenarios::format::{About, Beginning, Cost, Fields, Mark, Messages};
-use scenarios::recipe::Recipe;
+use scenarios::format::{Fields, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo, Template};
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// Parameters of `LazyMulticast`, as scenarios write them.
+/// Parameters of `LazyMulticast`.
 #[derive(Clone, Copy, Debug)]
 pub struct LazyMulticast {
-    detect_every: Span,
+    detect_every: SimDuration,
 }
 
-impl Recipe for LazyMulticast {
-    const ABOUT: About = About {
+impl ProtocolSpec for LazyMulticast {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "LazyMulticast",
-        what: "relay the messages of those who have crashed",
-        messages: Messages::Exactly(&[Cost {
-            form: "",
+        description: "reliable broadcast: relay only the messages of crashed senders",
+        messages: MessageComplexity::Exact(&[MessageCost {
+            arguments: "",
             net: "n-1",
             with_self: "n",
             steps: "1",
@@ -34,10 +34,10 @@ impl Recipe for LazyMulticast {
         source: "CGR 3.2",
         layers: &["Lazy", "Basic", "ExcludeOnTimeout"],
     };
-    const MARKS: &'static [Mark] = &[PROCESS_DETECTED, RELAY_SAVED_A_NODE];
-    const BEGINNING: Beginning = Beginning::PATIENT;
+    const MARKS: &'static [MarkInfo] = &[PROCESS_DETECTED, RELAY_SAVED_A_NODE];
+    const TEMPLATE: Template = Template::LONG_DEADLINE;
     type Port = Multicast<Text, Reliable>;
-    type Message = Either<Stamped<Text>, Heartbeat>;
+    type Message = Either<DataMessage<Text>, HeartbeatMessage>;
     type Links = Perfect;
 
     fn read(args: &mut Fields<'_>) -> Self {
@@ -49,8 +49,10 @@ impl Recipe for LazyMulticast {
     fn layers(
         self,
         _: NodeId,
-    ) -> impl Protocol<Offers = Self::Port, Needs = Link<Either<Stamped<Text>, Heartbeat>, Perfect>>
-    {
+    ) -> impl Protocol<
+        Offers = Self::Port,
+        Needs = Link<Either<DataMessage<Text>, HeartbeatMessage>, Perfect>,
+    > {
         let detector = ExcludeOnTimeout::every(self.detect_every);
         Lazy::new().over(Basic::new().beside(detector))
     }

@@ -1,93 +1,99 @@
-//! `LeaseManager`: at most one holder at a time, for a limited time.
+//! `LeaseManager`: a distributed lock with time-limited leases.
 
 use protocols::lease::{Lease, LeaseManager as Layer, Message, Settings};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Link, Perfect};
 use sim_core::kernel::protocol::Protocol;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 use scenarios::format::{
-    About, Beginning, Code, FaultFamily, Fields, Form, Mark, Messages, Problem, Resilience, flag,
-    node, time, time_above_zero, whole,
+    Code, Diagnostic, FaultFamily, FaultTolerance, Fields, Form, MarkInfo, MessageComplexity,
+    ProtocolInfo, Template, flag, node, time, time_above_zero, whole,
 };
-use scenarios::recipe::Recipe;
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// Parameters of `LeaseManager`, as scenarios write them.
+/// Parameters of `LeaseManager`.
 #[derive(Clone, Copy, Debug)]
 pub struct LeaseManager {
     settings: Settings,
 }
 
-impl Recipe for LeaseManager {
+impl ProtocolSpec for LeaseManager {
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: About = About {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "LeaseManager",
-        what: "one holder at a time, until its lease ends",
-        messages: Messages::About("2 a lease, 4 after waiting"),
+        description: "distributed lock with time-limited leases",
+        messages: MessageComplexity::Approximate("2 per lease, 4 after queueing"),
         source: "Gray, Cheriton 1989",
         layers: &["LeaseManager"],
     };
-    const MARKS: &'static [Mark] = &[
-        Mark {
+    const MARKS: &'static [MarkInfo] = &[
+        MarkInfo {
             name: "lease_ran_out",
-            what: "the manager took a lease for ended, and nobody had told it so",
+            description: "a lease expired at the manager without being released",
         },
-        Mark {
+        MarkInfo {
             name: "grant_came_too_late",
-            what: "a lease was over before its grant arrived",
+            description: "a lease expired before its grant arrived",
         },
-        Mark {
+        MarkInfo {
             name: "lease_queue_full",
-            what: "too many waited, so the manager sent one away",
+            description: "the manager rejected a request because its queue was full",
         },
-        Mark {
+        MarkInfo {
             name: "manager_waits",
-            what: "the manager recovered, and waits a term before it grants anything",
+            description: "the manager restarted and waits one term before it grants a lease",
         },
-        Mark {
+        MarkInfo {
             name: "lease_message_refused",
-            what: "a message made no sense to who received it",
+            description: "a node received an unexpected message",
         },
     ];
-    const BEGINNING: Beginning = Beginning::PATIENT;
+    const TEMPLATE: Template = Template::LONG_DEADLINE;
     type Port = Lease;
     type Message = Message;
     type Links = Perfect;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let manager = args.field("manager", node().or(NodeId(0)), "who grants the lease");
-        let doc = "how long it is granted for, on the manager's clock";
-        let term = args.field("term", time_above_zero().or(Span::from_secs(1)), doc);
-        let doc = "how long before its end a holder gives it up, on its own clock";
-        let margin = args.field("margin", time().or(Span::from_millis(10)), doc);
+        let manager = args.field("manager", node().or(NodeId(0)), "Node that grants leases");
+        let doc = "Lease duration, on the manager's clock";
+        let term = args.field("term", time_above_zero().or(SimDuration::from_secs(1)), doc);
+        let doc =
+            "Safety margin: the holder gives up the lease this much earlier, on its own clock";
+        let margin = args.field("margin", time().or(SimDuration::from_millis(10)), doc);
         if !args.describing() && margin >= term {
             let place = args.place_of("margin");
-            let title = "a holder would give the lease up before it has it";
-            let problem = Problem::error(Code::S105, place, title);
-            args.report(problem.label(format!("as long as the term, {term}, or longer")));
+            let title = "the margin leaves no time to hold the lease";
+            let problem = Diagnostic::error(Code::S105, place, title);
+            args.report(problem.label(format!("must be shorter than the term, {term}")));
         }
         let queue = whole(1..=1_000_000).or(64);
-        let queue_max = args.field("queue", queue.vary(&["1", "2"]), "how many may wait");
-        let doc = "a grant lasts until a time on wall clocks, which have to agree; else each counts the term on its monotonic clock";
-        let by_wall_clock = args.field("wall_clock", flag().or(false), doc);
-        let doc = "the manager frees the lease only for who holds it";
+        let max_queue_length = args.field(
+            "queue",
+            queue.vary(&["1", "2"]),
+            "Maximum number of waiting clients",
+        );
+        let doc = "Whether a lease expires at a wall-clock time, which requires synchronized clocks, instead of after a term \
+            on each monotonic clock";
+        let use_wall_clock = args.field("wall_clock", flag().or(false), doc);
+        let doc = "Whether the manager accepts a release only from the current holder";
         let checks_owner = args.field("check_owner", flag().or(true), doc);
         LeaseManager {
             settings: Settings {
                 manager,
                 term,
                 margin,
-                queue_max,
-                by_wall_clock,
+                max_queue_length,
+                use_wall_clock,
                 checks_owner,
             },
         }
     }
 
-    fn bears(&self, nodes: u32) -> Option<Resilience> {
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
         let manager = self.settings.manager.0;
-        Some(Resilience {
-            faulty: nodes.saturating_sub(1),
+        Some(FaultTolerance {
+            max_faulty: nodes.saturating_sub(1),
             rule: "all but the manager",
             among: if manager == 0 {
                 (1, u32::MAX)
@@ -101,15 +107,16 @@ impl Recipe for LeaseManager {
         let Settings {
             term,
             margin,
-            by_wall_clock,
+            use_wall_clock,
             ..
         } = self.settings;
         match family {
             FaultFamily::Pauses => Some("a paused holder can outlive its lease"),
-            FaultFamily::Clocks if by_wall_clock => {
+            FaultFamily::Clocks if use_wall_clock => {
                 Some("`wall_clock` assumes synchronized clocks")
             }
-            // A search makes each clock up to 10% fast or slow.
+            // Fault injection makes each clock up to 10% fast or slow, so two clocks can drift apart by 20% of the
+            // term.
             FaultFamily::Clocks if margin.saturating_mul(5) < term => {
                 Some("the injected drift would exceed `margin`")
             }

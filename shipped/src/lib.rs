@@ -1,5 +1,5 @@
-//! The protocols that come with Stormglass, as scenarios name them: a module and a line each. Their simulations are compiled
-//! here and nowhere else.
+//! The registry of Stormglass's built-in protocols. Each module parses the scenario parameters of its protocols and
+//! builds their layers. The simulations of these protocols are compiled only in this crate.
 
 #![forbid(unsafe_code)]
 
@@ -14,7 +14,7 @@ mod detector;
 mod eager;
 mod exchanges;
 mod exclusion;
-mod gossip_book;
+mod gossip_probabilistic;
 mod gossip_push;
 mod gossip_rounds;
 mod in_sync;
@@ -45,9 +45,9 @@ use std::sync::LazyLock;
 
 use scenarios::registry::Registry;
 
-/// The protocols that come with Stormglass.
+/// Returns the registry of built-in protocols.
 #[must_use]
-#[inline(never)] // Else every crate that calls it would compile all protocols again.
+#[inline(never)] // Inlining would recompile all protocols in every calling crate.
 pub fn shipped() -> &'static Registry {
     static SHIPPED: LazyLock<Registry> = LazyLock::new(registry);
     &SHIPPED
@@ -65,9 +65,9 @@ fn registry() -> Registry {
         .with::<ip::IpMulticast>()
         .with::<gossip_rounds::RumorMongering>()
         .with::<gossip_rounds::AntiEntropy>()
-        .with::<gossip_book::EagerProbabilistic>()
-        .with::<gossip_book::LazyProbabilistic>()
-        .with::<gossip_book::LazyPush>()
+        .with::<gossip_probabilistic::EagerProbabilistic>()
+        .with::<gossip_probabilistic::LazyProbabilistic>()
+        .with::<gossip_probabilistic::LazyPush>()
         .with::<links::FairLossLink>()
         .with::<links::StubbornLink>()
         .with::<links::PerfectLink>()
@@ -103,7 +103,7 @@ fn registry() -> Registry {
         .with::<swim::Swim>()
         .with::<ordered::Ordered<ordered::Fifo>>()
         .with::<ordered::Ordered<ordered::Causal>>()
-        .with::<ordered::Ordered<ordered::WholePast>>()
+        .with::<ordered::Ordered<ordered::CausalPastOrder>>()
         .with::<sequencer::SequencerMulticast>()
         .with::<isis::IsisMulticast>()
         .with::<lamport::LamportMulticast>()

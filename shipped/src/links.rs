@@ -1,28 +1,30 @@
-//! Links as protocols of their own: the workload sends messages, and the promises of the link are judged.
+//! Links as standalone protocols. The workload sends point-to-point messages, and the checkers verify the link's
+//! properties.
 //!
-//! What a link is made of is the scenario's choice, as for any protocol: `links: Weaker(..)` shows a promise broken.
+//! As for any protocol, the scenario chooses the link implementation. For example, `links: Weaker(..)` demonstrates a
+//! violation.
 
-use protocols::link::Itself;
+use protocols::link::IdentityLink;
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::port::{Authentic, FairLoss, Fifo, Link, Logged, Perfect, Stubborn};
+use sim_core::kernel::port::{Authenticated, FairLoss, Fifo, Link, Logged, Perfect, Stubborn};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 
-use scenarios::format::{About, Fields, Messages};
-use scenarios::recipe::Recipe;
+use scenarios::format::{Fields, MessageComplexity, ProtocolInfo};
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// Declares a link as a protocol. It has no parameters.
+/// Declares a protocol without parameters that exposes a link directly.
 macro_rules! link {
     ($name:ident, $guarantee:ident, $what:literal, $messages:literal, $source:literal) => {
         #[doc = $what]
         #[derive(Clone, Copy, Debug)]
         pub struct $name;
 
-        impl Recipe for $name {
-            const ABOUT: About = About {
+        impl ProtocolSpec for $name {
+            const ABOUT: ProtocolInfo = ProtocolInfo {
                 name: stringify!($name),
-                what: $what,
-                messages: Messages::About($messages),
+                description: $what,
+                messages: MessageComplexity::Approximate($messages),
                 source: $source,
                 layers: &[],
             };
@@ -38,7 +40,7 @@ macro_rules! link {
                 self,
                 _: NodeId,
             ) -> impl Protocol<Offers = Self::Port, Needs = Link<Text, $guarantee>> {
-                Itself::new()
+                IdentityLink::new()
             }
         }
     };
@@ -47,42 +49,42 @@ macro_rules! link {
 link!(
     FairLossLink,
     FairLoss,
-    "the network itself",
+    "fair-loss link: may lose, duplicate and reorder",
     "1",
     "CGR 2.1 (module)"
 );
 link!(
     StubbornLink,
     Stubborn,
-    "deliver again and again",
-    "1 a period",
+    "stubborn link: retransmit forever",
+    "1 per period",
     "CGR 2.2 (module)"
 );
 link!(
     PerfectLink,
     Perfect,
-    "deliver once, whatever is lost",
+    "perfect link: exactly-once delivery despite loss",
     "1 + 1 ack",
     "CGR 2.3 (module)"
 );
 link!(
     LoggedLink,
     Logged,
-    "deliver once, whoever recovers",
+    "logged perfect link: exactly-once delivery across restarts",
     "1 + 1 ack",
     "CGR 2.4 (module)"
 );
 link!(
     FifoLink,
     Fifo,
-    "deliver once, in order",
+    "FIFO perfect link: exactly-once delivery in order",
     "1 + 1 ack",
     "CGR 2.11 (algorithm)"
 );
 link!(
     AuthenticatedLink,
-    Authentic,
-    "deliver once, from who it says",
+    Authenticated,
+    "authenticated perfect link: senders cannot be forged",
     "1 + 1 ack",
     "CGR 2.5 (module)"
 );

@@ -1,4 +1,4 @@
-//! Orders that send nothing of their own, over a multicast that the scenario chooses: FIFO and causal order.
+//! FIFO and causal broadcast. Each is a layer over a configurable broadcast protocol and sends no additional messages.
 
 use std::fmt::Debug;
 use std::marker::PhantomData;
@@ -7,44 +7,46 @@ use protocols::multicast::property::Promises;
 use protocols::multicast::{
     AnyMulticast, AnyMulticastMessage, CausalOrder, FifoOrder, Multicast, MulticastKind, Reliable,
 };
-use protocols::order::{CausalPast, CausalWaiting, FifoBySequence, Sequenced, Vectored, WithPast};
+use protocols::order::{
+    CausalPast, CausalPastMessage, CausalWaiting, FifoBySequence, FifoMessage, VectorClockMessage,
+};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Link, Payload, Perfect};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 
-use super::over::{CHOSEN, COSTS, MULTICAST_MISPLACED, RELAY_SAVED_A_NODE, bears, over};
+use super::over::{CHOSEN, COSTS, MULTICAST_MISPLACED, RELAY_SAVED_A_NODE, fault_tolerance, over};
 
-use scenarios::family::Family;
-use scenarios::format::{About, Fields, Mark, Messages, Resilience};
-use scenarios::recipe::Recipe;
+use scenarios::format::{FaultTolerance, Fields, MarkInfo, MessageComplexity, ProtocolInfo};
+use scenarios::port_spec::PortSpec;
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// An order, as a layer over any reliable multicast.
+/// A delivery order, implemented as a layer over any reliable broadcast.
 pub trait Order: Clone + Debug + Send + Sync + 'static {
-    const ABOUT: About;
-    const MARKS: &'static [Mark];
-    /// What it promises.
+    const ABOUT: ProtocolInfo;
+    const MARKS: &'static [MarkInfo];
+    /// The guarantee that the layer provides.
     type Guarantee: Promises;
-    /// What it hands to the multicast below.
+    /// The payload that the layer passes to the underlying broadcast.
     type Sent: Payload;
 
     fn layer()
     -> impl Protocol<Offers = Multicast<Text, Self::Guarantee>, Needs = Multicast<Self::Sent, Reliable>>;
 }
 
-/// Its parameters, whatever the order.
+/// Parameters of a broadcast with the delivery order `O`.
 #[derive(Clone, Debug)]
 pub struct Ordered<O> {
     over: MulticastKind,
     order: PhantomData<O>,
 }
 
-impl<O: Order> Recipe for Ordered<O>
+impl<O: Order> ProtocolSpec for Ordered<O>
 where
-    Multicast<Text, O::Guarantee>: Family,
+    Multicast<Text, O::Guarantee>: PortSpec,
 {
-    const ABOUT: About = O::ABOUT;
-    const MARKS: &'static [Mark] = O::MARKS;
+    const ABOUT: ProtocolInfo = O::ABOUT;
+    const MARKS: &'static [MarkInfo] = O::MARKS;
     type Port = Multicast<Text, O::Guarantee>;
     type Message = AnyMulticastMessage<O::Sent>;
     type Links = Perfect;
@@ -56,8 +58,8 @@ where
         }
     }
 
-    fn bears(&self, nodes: u32) -> Option<Resilience> {
-        bears(self.over, nodes)
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+        fault_tolerance(self.over, nodes)
     }
 
     fn layers(
@@ -68,100 +70,102 @@ where
     }
 }
 
-/// `FifoMulticast`: each caster's messages in the order of its casts.
+/// `FifoMulticast`: delivers the messages of each sender in the order in which they were broadcast.
 #[derive(Clone, Debug)]
 pub struct Fifo;
 
 impl Order for Fifo {
-    const ABOUT: About = About {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "FifoMulticast",
-        what: "sequence numbers: in the order of each caster",
-        messages: Messages::Exactly(COSTS),
+        description: "FIFO broadcast with sequence numbers",
+        messages: MessageComplexity::Exact(COSTS),
         source: "CGR 3.12",
         layers: &["FifoBySequence", CHOSEN],
     };
-    const MARKS: &'static [Mark] = &[
-        Mark {
+    const MARKS: &'static [MarkInfo] = &[
+        MarkInfo {
             name: "fifo_waited",
-            what: "a message came before an earlier one of its caster",
+            description: "a message arrived out of order and was buffered",
         },
-        Mark {
+        MarkInfo {
             name: "fifo_number_refused",
-            what: "a message came with a number that was delivered already, or that nobody has",
+            description: "a message had a duplicate or invalid sequence number",
         },
         MULTICAST_MISPLACED,
         RELAY_SAVED_A_NODE,
     ];
     type Guarantee = FifoOrder;
-    type Sent = Sequenced<Text>;
+    type Sent = FifoMessage<Text>;
 
     fn layer()
-    -> impl Protocol<Offers = Multicast<Text, FifoOrder>, Needs = Multicast<Sequenced<Text>, Reliable>>
+    -> impl Protocol<Offers = Multicast<Text, FifoOrder>, Needs = Multicast<FifoMessage<Text>, Reliable>>
     {
         FifoBySequence::new()
     }
 }
 
-/// `CausalMulticast`: no message before what may have caused it, by waiting.
+/// `CausalMulticast`: buffers a message until its causal predecessors have been delivered.
 #[derive(Clone, Debug)]
 pub struct Causal;
 
 impl Order for Causal {
-    const ABOUT: About = About {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "CausalMulticast",
-        what: "vector clocks: a message waits for what may have caused it",
-        messages: Messages::Exactly(COSTS),
+        description: "causal broadcast with vector clocks",
+        messages: MessageComplexity::Exact(COSTS),
         source: "CGR 3.15",
         layers: &["CausalWaiting", CHOSEN],
     };
-    const MARKS: &'static [Mark] = &[
-        Mark {
+    const MARKS: &'static [MarkInfo] = &[
+        MarkInfo {
             name: "causal_waited",
-            what: "a message came before one that may have caused it",
+            description: "a message arrived before one of its causal predecessors and was buffered",
         },
-        Mark {
+        MarkInfo {
             name: "causal_vector_refused",
-            what: "a message came again, or with a vector that fits no process",
+            description: "a message was a duplicate or had an invalid vector clock",
         },
         MULTICAST_MISPLACED,
         RELAY_SAVED_A_NODE,
     ];
     type Guarantee = CausalOrder;
-    type Sent = Vectored<Text>;
+    type Sent = VectorClockMessage<Text>;
 
-    fn layer()
-    -> impl Protocol<Offers = Multicast<Text, CausalOrder>, Needs = Multicast<Vectored<Text>, Reliable>>
-    {
+    fn layer() -> impl Protocol<
+        Offers = Multicast<Text, CausalOrder>,
+        Needs = Multicast<VectorClockMessage<Text>, Reliable>,
+    > {
         CausalWaiting::new()
     }
 }
 
-/// `CausalPastMulticast`: no message before what may have caused it, by sending that along.
+/// `CausalPastMulticast`: piggybacks the causal past on each message, so delivery never waits.
 #[derive(Clone, Debug)]
-pub struct WholePast;
+pub struct CausalPastOrder;
 
-impl Order for WholePast {
-    const ABOUT: About = About {
+impl Order for CausalPastOrder {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "CausalPastMulticast",
-        what: "a message carries all that may have caused it",
-        messages: Messages::Exactly(COSTS),
+        description: "causal broadcast that piggybacks the causal past",
+        messages: MessageComplexity::Exact(COSTS),
         source: "CGR 3.13",
         layers: &["CausalPast", CHOSEN],
     };
-    const MARKS: &'static [Mark] = &[
-        Mark {
+    const MARKS: &'static [MarkInfo] = &[
+        MarkInfo {
             name: "causal_past_filled_a_gap",
-            what: "a message was delivered from the past of another, before it came itself",
+            description: "a message was delivered from the causal past of another, before it arrived itself",
         },
         MULTICAST_MISPLACED,
         RELAY_SAVED_A_NODE,
     ];
     type Guarantee = CausalOrder;
-    type Sent = WithPast<Text>;
+    type Sent = CausalPastMessage<Text>;
 
-    fn layer()
-    -> impl Protocol<Offers = Multicast<Text, CausalOrder>, Needs = Multicast<WithPast<Text>, Reliable>>
-    {
+    fn layer() -> impl Protocol<
+        Offers = Multicast<Text, CausalOrder>,
+        Needs = Multicast<CausalPastMessage<Text>, Reliable>,
+    > {
         CausalPast::new()
     }
 }

@@ -1,10 +1,11 @@
-//! The multicast that another layer stands on, as a parameter: `over: Eager`.
+//! The `over` parameter, which selects the underlying broadcast protocol (`over: Eager`), and related shared
+//! definitions.
 
 use protocols::multicast::MulticastKind;
 
-use scenarios::format::{Cost, Fields, Form, Mark, Resilience, one_of};
+use scenarios::format::{FaultTolerance, Fields, Form, MarkInfo, MessageCost, one_of};
 
-/// Reads it.
+/// Parses the `over` parameter.
 pub fn over(args: &mut Fields<'_>, default: MulticastKind) -> MulticastKind {
     use MulticastKind::{BestEffort, Eager, MajorityAck};
     let over = one_of([BestEffort, Eager, MajorityAck]).or(default);
@@ -13,51 +14,51 @@ pub fn over(args: &mut Fields<'_>, default: MulticastKind) -> MulticastKind {
     } else {
         &[]
     };
-    args.field("over", over.vary(stronger), "the multicast below")
+    args.field("over", over.vary(stronger), "Underlying broadcast protocol")
 }
 
-/// How many faulty processes it bears: the only one that needs a majority says so.
-pub fn bears(over: MulticastKind, nodes: u32) -> Option<Resilience> {
+/// Returns the fault tolerance of the underlying broadcast. Only `MajorityAck` limits the number of crashes.
+pub fn fault_tolerance(over: MulticastKind, nodes: u32) -> Option<FaultTolerance> {
     (over == MulticastKind::MajorityAck).then(|| majority(nodes))
 }
 
-/// What a majority of the processes has to be there for.
-pub const fn majority(nodes: u32) -> Resilience {
-    Resilience {
-        faulty: nodes.saturating_sub(1) / 2,
+/// Returns the fault tolerance of a protocol that needs a correct majority of `nodes`.
+pub const fn majority(nodes: u32) -> FaultTolerance {
+    FaultTolerance {
+        max_faulty: nodes.saturating_sub(1) / 2,
         rule: "n > 2f",
-        among: Resilience::ANYBODY,
+        among: FaultTolerance::ANY_NODE,
     }
 }
 
-/// Each process is needed by all others.
-pub const NO_CRASH: Resilience = Resilience {
-    faulty: 0,
-    rule: "no crash",
-    among: Resilience::ANYBODY,
+/// The fault tolerance of a protocol that needs every node to be correct.
+pub const NO_CRASH: FaultTolerance = FaultTolerance {
+    max_faulty: 0,
+    rule: "no crashes",
+    among: FaultTolerance::ANY_NODE,
 };
 
-/// The layers of which one is chosen, for people.
+/// The display name of the configurable broadcast layer.
 pub const CHOSEN: &str = "Basic | Eager | MajorityAck";
 
-/// What an order that sends nothing of its own costs: what the multicast below does.
-pub const COSTS: &[Cost] = &[
-    Cost {
-        form: "",
+/// The costs of an ordering layer that sends no additional messages. They equal those of the underlying broadcast.
+pub const COSTS: &[MessageCost] = &[
+    MessageCost {
+        arguments: "",
         net: "n*(n-1)",
         with_self: "n*n",
         steps: "1",
         kinds: &[],
     },
-    Cost {
-        form: "over: BestEffort",
+    MessageCost {
+        arguments: "over: BestEffort",
         net: "n-1",
         with_self: "n",
         steps: "1",
         kinds: &[],
     },
-    Cost {
-        form: "over: MajorityAck",
+    MessageCost {
+        arguments: "over: MajorityAck",
         net: "n*(n-1)",
         with_self: "n*n",
         steps: "2",
@@ -65,14 +66,14 @@ pub const COSTS: &[Cost] = &[
     },
 ];
 
-/// A mark of the multicast below.
-pub const RELAY_SAVED_A_NODE: Mark = Mark {
+/// The mark for a message that first arrived from a relay.
+pub const RELAY_SAVED_A_NODE: MarkInfo = MarkInfo {
     name: "relay_saved_a_node",
-    what: "the first copy of a message came from a relay, not from its caster",
+    description: "the first copy of a message came from a relay instead of the sender",
 };
 
-/// A mark of the layer that chooses.
-pub const MULTICAST_MISPLACED: Mark = Mark {
+/// The mark for a message of a broadcast protocol other than the selected one.
+pub const MULTICAST_MISPLACED: MarkInfo = MarkInfo {
     name: "multicast_misplaced",
-    what: "a message of another kind of multicast arrived",
+    description: "a message of a different broadcast protocol arrived",
 };

@@ -1,14 +1,15 @@
-//! `PartitionedLog`: a broker that keeps records, and a group that reads them.
+//! `PartitionedLog`: a Kafka-style log with one broker and consumer groups.
 
 use std::ops::Range;
 
 use protocols::messaging::{
-    Body, Cluster, Demand, Durability, Messaging, Producer, ProducerSettings, QUEUES_MAX, Replay,
-    Unknown,
+    Durability, MAX_QUEUES, MessageBody, Messaging, MessagingCluster, MessagingRequest, Producer,
+    ProducerSettings, Replay, UnknownVersionPolicy,
 };
 use protocols::partitioned_log::{
-    Broker, BrokerSettings, Commit, Events, Groups, Member, MemberSettings, Message, Rebalance,
-    Reset, Retention, Room, Spread,
+    Broker, BrokerSettings, CommitMode, ConsumerGroups, EventStyle, LogConsumer,
+    LogConsumerSettings, LogLimits, Message, OffsetReset, Partitioner, RebalanceProtocol,
+    Retention,
 };
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
@@ -16,64 +17,75 @@ use sim_core::kernel::port::{FairLoss, Link, Req};
 use sim_core::kernel::property::Metric;
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 use super::queue::{
-    ALL_COME_BACK, BROKER, MANY, NEED_IDEMPOTENCE, accepted, batching, consumers, producer, role,
+    ALL_RESTART, BROKER, MAX_COUNT, NEED_IDEMPOTENCE, accepted, batching, consumers, producer, role,
 };
 use scenarios::body;
 use scenarios::format::{
-    About, Beginning, Code, Fields, Form, Mark, Messages, Problem, Resilience, flag, law, one_of,
-    size, structure, time, time_above_zero, whole,
+    Code, Diagnostic, FaultTolerance, Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo,
+    Template, delay_distribution, flag, one_of, size, structure, time, time_above_zero, whole,
 };
-use scenarios::recipe::Recipe;
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// So many groups may read a log.
-const GROUPS_MAX: u8 = u8::MAX - QUEUES_MAX;
+/// The maximum number of consumer groups.
+const GROUPS_MAX: u8 = u8::MAX - MAX_QUEUES;
 
-/// When the broker deletes records.
+/// Parses the retention policy.
 fn retention(f: &mut Fields<'_>) -> Retention {
-    let doc = "a record stays for so long, on the wall clock of the broker; without it, for ever";
-    let time = f.optional("time", time(), doc);
-    let doc = "a partition that takes more bytes loses its oldest records; without it, none";
-    let bytes = f.optional("bytes", size(), doc);
-    let doc = "what the group has not read stays all the same";
-    let keeps_unread = f.field("keep_unread", flag().or(false), doc);
+    let doc = "Retention time, on the broker's wall clock. Default: unlimited.";
+    let max_age = f.optional("time", time(), doc);
     let doc =
-        "of the records that the group has read, only the last of each key stays (log compaction)";
+        "Maximum size of a partition; the oldest records are deleted first. Default: unlimited.";
+    let max_bytes = f.optional("bytes", size(), doc);
+    let doc = "Whether unconsumed records are exempt from deletion";
+    let keep_unconsumed = f.field("keep_unread", flag().or(false), doc);
+    let doc = "Whether to keep only the last consumed record of each key (log compaction)";
     Retention {
-        time,
-        bytes,
-        keeps_unread,
-        compacts: f.field("compact", flag().or(false), doc),
+        max_age,
+        max_bytes,
+        keep_unconsumed,
+        compact: f.field("compact", flag().or(false), doc),
     }
 }
 
-/// The only header that says something to those who read a log.
+/// Returns whether `header` is a version header, the only kind that log consumers support.
 fn is_version(header: &Text) -> bool {
     header.as_str().starts_with("version=")
 }
 
-/// Reports a replay for a group that is not there. A queue has no groups, 0.
-pub(super) fn check_group(operation: &Fields<'_>, request: &Req<Cluster<Messaging>>, groups: u8) {
-    let Either::Left(Demand::Replay(Replay { group, .. })) = request else {
+/// Reports a replay request for a consumer group that does not exist. `groups` is 0 for a queue.
+pub(super) fn check_group(
+    operation: &Fields<'_>,
+    request: &Req<MessagingCluster<Messaging>>,
+    groups: u8,
+) {
+    let Either::Left(MessagingRequest::Replay(Replay { group, .. })) = request else {
         return;
     };
     if *group > 0 && (groups == 1 || *group > groups) {
         let title = format!("there is no group {group}");
-        let problem = Problem::error(Code::S105, operation.place_of("group"), title);
+        let problem = Diagnostic::error(Code::S105, operation.place_of("group"), title);
         operation.report(match groups {
-            0 => problem.label("only a log has groups"),
-            1 => problem.label("leave this out: all consumers are one group"),
+            0 => problem.label("only a log has consumer groups"),
+            1 => problem.label("remove this: there is only one consumer group"),
             _ => problem.label(format!("`groups` is {groups}")),
         });
     }
 }
 
-/// Reports what a log does not know of a message: it has no exchanges, and gives all records to consumers as they came.
-pub(super) fn check_record(operation: &Fields<'_>, request: &Req<Cluster<Messaging>>, groups: u8) {
+/// Reports an invalid consumer group, and message options that only queues support. A log has no exchanges and delivers
+/// all records in append order.
+pub(super) fn check_record(
+    operation: &Fields<'_>,
+    request: &Req<MessagingCluster<Messaging>>,
+    groups: u8,
+) {
     check_group(operation, request, groups);
-    let Either::Left(Demand::Publish(publish) | Demand::Change(publish)) = request else {
+    let Either::Left(MessagingRequest::Publish(publish) | MessagingRequest::Change(publish)) =
+        request
+    else {
         return;
     };
     let properties = publish.properties.as_deref().cloned().unwrap_or_default();
@@ -83,59 +95,59 @@ pub(super) fn check_record(operation: &Fields<'_>, request: &Req<Cluster<Messagi
         ("exchange", !properties.exchange.as_str().is_empty()),
         ("headers", !properties.headers.iter().all(is_version)),
         ("mandatory", properties.mandatory),
-        ("delay", properties.delay > Span::ZERO),
+        ("delay", properties.delay > SimDuration::ZERO),
         ("reply_to", publish.reply_to().is_some()),
     ];
     for (field, _) in of_queues.into_iter().filter(|(_, is_said)| *is_said) {
-        let title = format!("a log has no use for `{field}`");
-        let problem = Problem::error(Code::S101, operation.place_of(field), title);
+        let title = format!("a log does not support `{field}`");
+        let problem = Diagnostic::error(Code::S101, operation.place_of(field), title);
         let label = match field {
-            "headers" => "only for `version=2`",
-            _ => "only a `Queue` has",
+            "headers" => "only `version=2` is supported",
+            _ => "supported only by `Queue`",
         };
         operation.report(problem.label(label));
     }
 }
 
-/// What a log is, with replicas or without.
+/// The settings shared by replicated and unreplicated logs.
 #[derive(Clone, Debug)]
 pub(super) struct Log {
     pub(super) broker: BrokerSettings,
-    pub(super) member: MemberSettings,
+    pub(super) member: LogConsumerSettings,
     pub(super) producer: ProducerSettings,
 }
 
 impl Log {
-    /// Its consumers are these nodes.
+    /// Parses the settings. `consumers` is the range of consumer node IDs.
     pub(super) fn read(args: &mut Fields<'_>, has_replicas: bool, consumers: Range<u32>) -> Log {
-        let doc =
-            "into how many groups the consumers are divided, in turn; each group reads all records";
+        let doc = "Number of consumer groups; consumers are assigned round-robin, and each group reads all records";
         let count = args.field("groups", whole(1..=GROUPS_MAX).or(1), doc);
         if consumers.len() < usize::from(count) {
-            let title = format!("{count} groups need as many consumers");
-            let problem = Problem::error(Code::S105, args.place_of("groups"), title);
+            let title = format!("{count} groups need at least as many consumers");
+            let problem = Diagnostic::error(Code::S105, args.place_of("groups"), title);
             args.report(problem.label(format!("`consumers` is {}", consumers.len())));
         }
-        let groups = Groups {
+        let groups = ConsumerGroups {
             count,
-            first: NodeId(consumers.start),
+            first_consumer: NodeId(consumers.start),
         };
-        let doc = "how many partitions the log has; each is read by one consumer";
+        let doc = "Number of partitions; each is assigned to one consumer per group";
         let partitions = args.field(
             "partitions",
             whole(1..=10_000).or(4).vary(&["1", "2", "8"]),
             doc,
         );
-        let spread = one_of([Spread::ByKey, Spread::RoundRobin]).or(Spread::ByKey);
-        let doc = "which partition a record comes to: that of its key, or each in turn";
-        let spread = args.field(
+        let partitioner =
+            one_of([Partitioner::ByKey, Partitioner::RoundRobin]).or(Partitioner::ByKey);
+        let doc = "Partitioner: by the hash of the key, or round-robin";
+        let partitioner = args.field(
             "spread",
-            spread
+            partitioner
                 .vary(&["RoundRobin"])
                 .forfeits(&["key_order", "exact_counts"]),
             doc,
         );
-        let doc = "a record that a producer sends again is not appended again";
+        let doc = "Whether the broker deduplicates retried records (idempotent producer)";
         let idempotent = args.field(
             "idempotent",
             flag().or(true).vary(&["false"]).forfeits(NEED_IDEMPOTENCE),
@@ -146,61 +158,76 @@ impl Log {
         } else {
             accepted(args)
         };
-        let doc = "when consumers commit the offset up to which they have read: before or after they process the records, or in one write with \
-                   the result";
-        let commit = [
-            Commit::BeforeProcessing,
-            Commit::AfterProcessing,
-            Commit::WithResult,
+        let doc = "Time at which a consumer commits its offset: before processing, after processing, or atomically with the result";
+        let commit_mode = [
+            CommitMode::BeforeProcessing,
+            CommitMode::AfterProcessing,
+            CommitMode::WithResult,
         ];
-        let commit = args.field(
+        let commit_mode = args.field(
             "commit",
-            one_of(commit)
-                .or(Commit::AfterProcessing)
+            one_of(commit_mode)
+                .or(CommitMode::AfterProcessing)
                 .vary(&["WithResult"]),
             doc,
         );
-        let doc = "where a group begins to read that has no offset, or whose offset retention has deleted: at the first record that is there, behind \
-                   the last one, or nowhere, so that its consumers stop";
-        let reset = one_of([Reset::Earliest, Reset::Latest, Reset::None]).or(Reset::Earliest);
-        let reset = args.field("offset_reset", reset, doc);
-        let doc = "consumers count the records of each key: on their own disks, or in one write with the offset if results are written there";
-        let counts = args.field("counts", flag().or(false).vary(&["true"]), doc);
-        let doc = "how many records a consumer gets at once, at the most";
-        let batch = args.field("batch", whole(1..=MANY).or(10).vary(&["1", "2"]), doc);
-        let doc = "a consumer that has said nothing for so long loses its partitions; it says something three times as often";
-        let session = time_above_zero().or(Span::from_secs(9));
-        let session = args.field("session", session.vary(&[r#""1s""#, r#""3s""#]), doc);
-        let doc = "a consumer that works for so long at the records that it got at once loses its partitions, though it says that it is there; \
-                   without it, it does not";
-        let poll_max = args.optional("poll_max", time_above_zero(), doc);
-        let doc = "what becomes of partitions when the group changes: all are given out anew, or only so many change hands as have to";
-        let rebalance = one_of([Rebalance::Eager, Rebalance::Cooperative]).or(Rebalance::Eager);
+        let doc = "Start position of a group without a valid offset: the earliest record, the end of the log, or none, which stops its consumers";
+        let offset_reset = one_of([
+            OffsetReset::Earliest,
+            OffsetReset::Latest,
+            OffsetReset::None,
+        ])
+        .or(OffsetReset::Earliest);
+        let offset_reset = args.field("offset_reset", offset_reset, doc);
+        let doc = "Whether consumers count the records per key, on their local disks or, with `commit: WithResult`, atomically with the offset";
+        let count_by_key = args.field("counts", flag().or(false).vary(&["true"]), doc);
+        let doc = "Maximum number of records per fetch";
+        let max_poll_records =
+            args.field("batch", whole(1..=MAX_COUNT).or(10).vary(&["1", "2"]), doc);
+        let doc = "Session timeout, after which a silent consumer loses its partitions; heartbeats are sent three times per session";
+        let session_timeout = time_above_zero().or(SimDuration::from_secs(9));
+        let session_timeout = args.field(
+            "session",
+            session_timeout.vary(&[r#""1s""#, r#""3s""#]),
+            doc,
+        );
+        let doc = "Maximum time to process one fetch before the consumer leaves its group (max.poll.interval.ms). Default: unlimited.";
+        let max_poll_interval = args.optional("poll_max", time_above_zero(), doc);
+        let doc = "Rebalance protocol: revoke all partitions, or move only those that must move";
+        let rebalance = one_of([RebalanceProtocol::Eager, RebalanceProtocol::Cooperative])
+            .or(RebalanceProtocol::Eager);
         let rebalance = args.field("rebalance", rebalance.vary(&["Cooperative"]), doc);
-        // Consumers of a log with replicas speak to its brokers only.
-        let (events, answer) = if has_replicas {
-            (Events::Fat, Body(0))
+        // Consumers of a replicated log communicate only with brokers, so they cannot query producers.
+        let (events, details_size) = if has_replicas {
+            (EventStyle::Fat, MessageBody(0))
         } else {
-            let doc = "what a record holds: all that a consumer needs, or only what it has to ask the producer about";
-            let ways = one_of([Events::Fat, Events::Thin]).or(Events::Fat);
+            let doc =
+                "Whether a record carries all data, or consumers must query the producer for it";
+            let ways = one_of([EventStyle::Fat, EventStyle::Thin]).or(EventStyle::Fat);
             let events = args.field("events", ways.vary(&["Thin"]), doc);
-            let doc = "how large the answer of a producer is that a consumer asks; without it, no more than a few words";
+            let doc = "Size of the producer's response to such a query. Default: negligible.";
             (events, body(args, "answer", doc))
         };
-        let doc = "what a consumer does with a record of a version (`headers: [\"version=2\"]`) that its release does not know: read on behind it, \
-                   or stop until it is started again, which is the next release; without it, consumers know all";
-        let unknown = one_of([Unknown::Drop, Unknown::Stop]);
-        let unknown = args.optional("unknown", unknown, doc);
-        if (commit, unknown) == (Commit::WithResult, Some(Unknown::Drop)) {
-            let title = "a record without a result cannot be dropped with `commit: WithResult`";
-            let problem = Problem::error(Code::S105, args.place_of("unknown"), title);
-            args.report(problem.label("`Stop`, or another `commit`"));
+        let doc = "Handling of a record with an unsupported version (`headers: [\"version=2\"]`): skip it, or stop until a \
+            restart upgrades the consumer. Default: all versions are supported.";
+        let unknown_version = one_of([UnknownVersionPolicy::Drop, UnknownVersionPolicy::Stop]);
+        let unknown_version = args.optional("unknown", unknown_version, doc);
+        if (commit_mode, unknown_version)
+            == (CommitMode::WithResult, Some(UnknownVersionPolicy::Drop))
+        {
+            let title = "`unknown: Drop` cannot be combined with `commit: WithResult`";
+            let problem = Diagnostic::error(Code::S105, args.place_of("unknown"), title);
+            args.report(problem.label("use `Stop`, or change `commit`"));
         }
-        let doc = "how long a consumer processes a record; without it, no time";
-        // A law that cannot be is reported where it is read.
-        let work = args.optional("work", law().vary(&[r#"Uniform("0s", "20ms")"#]), doc);
-        let work = work.and_then(|law| law.sampler().ok());
-        let doc = "when the broker deletes records; without it, never";
+        let doc = "Processing time per record. Default: zero.";
+        // The parser has already reported an invalid distribution, so the error is ignored below.
+        let processing_time = args.optional(
+            "work",
+            delay_distribution().vary(&[r#"Uniform("0s", "20ms")"#]),
+            doc,
+        );
+        let processing_time = processing_time.and_then(|law| law.sampler().ok());
+        let doc = "Retention policy. Default: keep all records.";
         let retention = args.optional(
             "retention",
             structure(retention)
@@ -208,108 +235,110 @@ impl Log {
                 .forfeits(&["every_record_replayed"]),
             doc,
         );
-        let doc = "how many bytes the records of the log may take; a producer is refused what does not fit; without it, any number";
-        let disk = args.optional("disk", size(), doc);
-        let doc = "how many records of a partition may wait to be read; a producer is refused one more; without it, any number";
-        let backlog = args.optional("backlog", whole(1..=MANY).vary(&["1", "3"]), doc);
+        let doc = "Maximum size of the log; the broker rejects records that do not fit. Default: unlimited.";
+        let max_bytes = args.optional("disk", size(), doc);
+        let doc = "Maximum number of unconsumed records per partition; the broker rejects further records. Default: unlimited.";
+        let max_lag = args.optional("backlog", whole(1..=MAX_COUNT).vary(&["1", "3"]), doc);
         let batching = batching(args);
         Log {
             broker: BrokerSettings {
                 partitions,
-                spread,
+                partitioner,
                 idempotent,
                 durability,
                 groups,
-                reset,
-                commit,
-                counts,
-                batch,
-                session,
+                offset_reset,
+                commit_mode,
+                count_by_key,
+                max_poll_records,
+                session_timeout,
                 rebalance,
                 retention: retention.unwrap_or_default(),
-                room: Room { disk, backlog },
+                limits: LogLimits { max_bytes, max_lag },
             },
-            member: MemberSettings {
+            member: LogConsumerSettings {
                 broker: BROKER,
                 groups,
-                commit,
-                counts,
+                commit_mode,
+                count_by_key,
                 events,
-                unknown,
-                work,
-                heartbeat: Span::from_nanos((session.as_nanos() / 3).max(1)),
-                poll_max,
-                batch,
+                unknown_version,
+                processing_time,
+                heartbeat_interval: SimDuration::from_nanos(
+                    (session_timeout.as_nanos() / 3).max(1),
+                ),
+                max_poll_interval,
+                max_poll_records,
                 rebalance,
             },
             producer: ProducerSettings {
                 batching,
-                answer,
+                details_size,
                 ..producer(args)
             },
         }
     }
 }
 
-/// Its parameters.
+/// Parameters of `PartitionedLog`.
 #[derive(Clone, Debug)]
 pub struct PartitionedLog {
     consumers: u32,
     log: Log,
 }
 
-impl Recipe for PartitionedLog {
+impl ProtocolSpec for PartitionedLog {
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: About = About {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "PartitionedLog",
-        what: "a log in partitions, and groups that read each once",
-        messages: Messages::About("6 a record"),
+        description: "Kafka-style partitioned log with consumer groups",
+        messages: MessageComplexity::Approximate("6 per record"),
         source: "Kreps, Narkhede, Rao 2011",
         layers: &["Producer, Broker or Member"],
     };
     const WARNINGS: &'static [&'static str] = &["poll_overdue", "begins_at_end", "offset_missing"];
-    const MARKS: &'static [Mark] = &[
-        Mark {
+    const MARKS: &'static [MarkInfo] = &[
+        MarkInfo {
             name: "rebalanced",
-            what: "a group of consumers has changed, and who reads which partition",
+            description: "a consumer group rebalanced its partitions",
         },
-        Mark {
+        MarkInfo {
             name: "commit_refused",
-            what: "a consumer has read what belongs to another by now, and its offset does not count",
+            description: "an offset commit was rejected because the partition has been reassigned",
         },
-        Mark {
+        MarkInfo {
             name: "poll_overdue",
-            what: "a consumer did not poll within `poll_max` and left its group",
+            description: "a consumer did not poll within `poll_max` and left its group",
         },
-        Mark {
+        MarkInfo {
             name: "version_unknown",
-            what: "a consumer has a record of a version that its release does not know",
+            description: "a consumer received a record with an unsupported version",
         },
-        Mark {
+        MarkInfo {
             name: "broker_message_refused",
-            what: "a message made no sense to who received it",
+            description: "a node received an unexpected message",
         },
-        Mark {
+        MarkInfo {
             name: "begins_at_end",
-            what: "a group without a committed offset skipped the existing records (`offset_reset: Latest`)",
+            description: "a group without a committed offset skipped the existing records (`offset_reset: Latest`)",
         },
-        Mark {
+        MarkInfo {
             name: "offset_missing",
-            what: "a consumer stops, because its group has no offset (`offset_reset: None`)",
+            description: "a consumer stops, because its group has no offset (`offset_reset: None`)",
         },
     ];
-    const LEVELS: &'static [Metric] = &[
-        Metric::level("lag", "records in the log that a group has not read"),
-        Metric::level(
+    const GAUGES: &'static [Metric] = &[
+        Metric::gauge("lag", "consumer lag: records that a group has not read"),
+        Metric::gauge(
             "log_bytes",
-            "bytes of the records in the log, if `retention` or `disk` limits them",
+            "size of the log in bytes, if `retention` or `disk` limits it",
         ),
     ];
-    const BEGINNING: Beginning = Beginning {
+    const TEMPLATE: Template = Template {
         parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",
         within: "10s",
     };
-    type Port = Cluster<Messaging>;
+    type Port = MessagingCluster<Messaging>;
     type Message = Message;
     type Links = FairLoss;
 
@@ -323,11 +352,11 @@ impl Recipe for PartitionedLog {
         check_record(operation, request, self.log.broker.groups.count);
     }
 
-    fn bears(&self, _: u32) -> Option<Resilience> {
-        Some(ALL_COME_BACK)
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
+        Some(ALL_RESTART)
     }
 
-    /// Producers do.
+    /// Returns whether `node` is a producer.
     fn takes_requests(&self, node: NodeId) -> bool {
         node.0 > self.consumers
     }
@@ -345,7 +374,7 @@ impl Recipe for PartitionedLog {
         } else if node == BROKER {
             Either::Right(Either::Left(Broker::new(self.log.broker)))
         } else {
-            Either::Right(Either::Right(Member::new(self.log.member)))
+            Either::Right(Either::Right(LogConsumer::new(self.log.member)))
         }
     }
 }

@@ -1,111 +1,116 @@
-//! `Pbft`: a replicated log that traitors cannot spoil.
+//! `Pbft`: Byzantine fault-tolerant state machine replication.
 
 use protocols::pbft::{Bug, Message, Pbft as Layer, Settings};
 use protocols::replicated_log::ReplicatedLog;
-use protocols::request_ids::{Identified, RequestIds};
-use protocols::signature::{Scheme, Signatures};
+use protocols::request_ids::{CommandWithId, RequestIds};
+use protocols::signature::{SignatureKeys, SignatureScheme};
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::port::{Authentic, Link};
+use sim_core::kernel::port::{Authenticated, Link};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 use super::bugs;
-use super::byzantine::{SECRET, bears, quorums};
+use super::byzantine::{SECRET, fault_tolerance, quorums};
 use scenarios::format::{
-    About, Fields, Form, Mark, Messages, Resilience, one_of, time_above_zero, whole,
+    FaultTolerance, Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo, one_of,
+    time_above_zero, whole,
 };
-use scenarios::recipe::Recipe;
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// Parameters of `Pbft`, as scenarios write them.
+/// Parameters of `Pbft`.
 #[derive(Clone, Copy, Debug)]
 pub struct Pbft {
     settings: Settings,
-    scheme: Scheme,
+    scheme: SignatureScheme,
 }
 
-impl Recipe for Pbft {
-    const ABOUT: About = About {
+impl ProtocolSpec for Pbft {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "Pbft",
-        what: "a replicated log that traitors cannot spoil",
-        messages: Messages::About("2*n*(n-1) a command"),
+        description: "Byzantine fault-tolerant state machine replication",
+        messages: MessageComplexity::Approximate("2*n*(n-1) per command"),
         source: "Castro, Liskov 1999",
         layers: &["Pbft"],
     };
-    const MARKS: &'static [Mark] = &[
-        Mark {
+    const MARKS: &'static [MarkInfo] = &[
+        MarkInfo {
             name: "view_change",
-            what: "a node wants another primary, as a command is not carried out",
+            description: "a replica started a view change because a command was not executed in time",
         },
-        Mark {
+        MarkInfo {
             name: "view_begun",
-            what: "a node heard that a quorum wants another primary, and follows that one",
+            description: "a replica entered a new view",
         },
-        Mark {
+        MarkInfo {
             name: "checkpoint_stable",
-            what: "a quorum has carried out the same, so that the log before it is not needed",
+            description: "a checkpoint became stable, so the log before it can be discarded",
         },
-        Mark {
+        MarkInfo {
             name: "signature_refused",
-            what: "a signature was not valid, or too few of those shown were",
+            description: "a signature was invalid, or a certificate had too few signatures",
         },
-        Mark {
+        MarkInfo {
             name: "demand_not_supported",
-            what: "a node was asked to compact the log or to change the members",
+            description: "a node received a request for compaction or a membership change, which is not supported",
         },
-        Mark {
+        MarkInfo {
             name: "pbft_message_refused",
-            what: "a message made no sense to who received it",
+            description: "a node received an unexpected message",
         },
     ];
     type Port = ReplicatedLog<Text>;
-    type Message = Message<Identified<Text>>;
-    type Links = Authentic;
+    type Message = Message<CommandWithId<Text>>;
+    type Links = Authenticated;
 
     fn read(args: &mut Fields<'_>) -> Self {
         let quorums = quorums(args);
-        let doc = "if a command takes longer, all others are told of it; if it takes twice as long, another primary takes over";
+        let doc = "Time after which a pending command is sent to all replicas; after twice this time a view change starts";
         let timeout = args.field(
             "timeout",
             time_above_zero()
-                .or(Span::from_millis(500))
+                .or(SimDuration::from_millis(500))
                 .vary(&[r#""100ms""#, r#""250ms""#]),
             doc,
         );
-        let doc = "after how many commands the log before them is forgotten";
-        let checkpoint_every = args.field(
+        let doc = "Number of commands between checkpoints";
+        let checkpoint_interval = args.field(
             "checkpoint_every",
             whole(1..=1_000_u64).or(10).vary(&["1", "2", "5"]),
             doc,
         );
-        let scheme = one_of([Scheme::Symbolic, Scheme::Ed25519]).or(Scheme::Symbolic);
-        let doc = "a code that only its signer makes here, which is fast; or real signatures";
+        let scheme = one_of([SignatureScheme::Symbolic, SignatureScheme::Ed25519])
+            .or(SignatureScheme::Symbolic);
+        let doc = "Signature scheme: fast symbolic signatures, or real Ed25519";
         let scheme = args.field("signatures", scheme, doc);
         let bug = args.optional(
             "bug",
             one_of([Bug::ForgetsPrepared]).explained(&bugs::PBFT),
-            "a mistake to be made",
+            "Bug to plant in the protocol",
         );
         Pbft {
             settings: Settings {
                 quorums,
                 timeout,
-                checkpoint_every,
+                checkpoint_interval,
                 bug,
             },
             scheme,
         }
     }
 
-    fn bears(&self, nodes: u32) -> Option<Resilience> {
-        bears(&self.settings.quorums, nodes)
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+        fault_tolerance(&self.settings.quorums, nodes)
     }
 
     fn layers(
         self,
         _: NodeId,
-    ) -> impl Protocol<Offers = Self::Port, Needs = Link<Self::Message, Authentic>> {
-        let replica = Layer::new(self.settings, Signatures::dealt(self.scheme, SECRET));
+    ) -> impl Protocol<Offers = Self::Port, Needs = Link<Self::Message, Authenticated>> {
+        let replica = Layer::new(
+            self.settings,
+            SignatureKeys::from_dealer_secret(self.scheme, SECRET),
+        );
         RequestIds::default().over(replica)
     }
 }

@@ -1,13 +1,14 @@
-//! `Queue`: a broker between producers and consumers.
+//! `Queue`: a message broker between producers and competing consumers.
 
-use protocols::link::Batching;
+use protocols::link::BatchConfig;
 use protocols::messaging::{
-    Announce, Body, Cluster, Durability, Messaging, Producer, ProducerSettings,
+    Durability, MessageBody, Messaging, MessagingCluster, Producer, ProducerSettings,
+    PublishStrategy,
 };
-use protocols::partitioned_log::Events;
+use protocols::partitioned_log::EventStyle;
 use protocols::queue::{
-    Acknowledge, Broker, BrokerSettings, Consumer, ConsumerSettings, FieldUse, Limit, Message,
-    Order, Overflow, Pair, Polling, Unknown, Waits,
+    AckMode, Broker, BrokerSettings, ConfirmMode, Consumer, ConsumerSettings, FieldPolicy, Message,
+    MirrorSettings, Overflow, PollSettings, QueueLimit, QueueOrdering, UnknownVersionPolicy,
 };
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
@@ -15,38 +16,40 @@ use sim_core::kernel::port::{FairLoss, Link, Req};
 use sim_core::kernel::property::Metric;
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::random::Probability;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 use scenarios::body;
-use scenarios::family::Family;
 use scenarios::format::{
-    self, About, Beginning, Code, Fields, Form, Mark, Messages, Problem, Resilience, Variation,
-    flag, law, one_of, probability, size, structure, time, time_above_zero, whole,
+    self, Code, Diagnostic, FaultTolerance, Fields, Form, MarkInfo, MessageComplexity,
+    ProtocolInfo, Template, Variation, delay_distribution, flag, one_of, probability, size,
+    structure, time, time_above_zero, whole,
 };
-use scenarios::recipe::Recipe;
+use scenarios::port_spec::PortSpec;
+use scenarios::protocol_spec::ProtocolSpec;
 
 use super::exchanges::{Queues, check_names, queues};
 use super::partitioned_log::check_group;
 
-/// Its parameters.
+/// Parameters of `Queue`.
 #[derive(Clone, Debug)]
 pub struct Queue {
     queues: Queues,
-    /// The second broker, or the database, if there is one.
-    behind: Option<NodeId>,
+    /// The mirror broker or the database, if there is one.
+    auxiliary_node: Option<NodeId>,
     broker: BrokerSettings,
     consumer: ConsumerSettings,
     producer: ProducerSettings,
 }
 
-/// Who keeps the messages, of a queue and of a log.
+/// The broker node of a queue or an unreplicated log.
 pub(super) const BROKER: NodeId = NodeId(0);
 
-/// There is one broker, and what a producer has not handed over yet is with that producer alone.
-pub(super) const ALL_COME_BACK: Resilience = Resilience {
-    faulty: 0,
-    rule: "none may stay away",
-    among: Resilience::ANYBODY,
+/// The fault tolerance of a protocol that survives no permanent crash. There is only one broker, and only the producer
+/// has a message until the broker accepts it.
+pub(super) const ALL_RESTART: FaultTolerance = FaultTolerance {
+    max_faulty: 0,
+    rule: "every crashed node must restart",
+    among: FaultTolerance::ANY_NODE,
 };
 
 /// The properties that require every message to be processed.
@@ -62,28 +65,28 @@ pub(super) const NEED_IDEMPOTENCE: &[&str] = &[
     "every_reply_received",
 ];
 
-/// More of anything is taken for a mistake.
-pub(super) const MANY: u32 = 1_000_000;
+/// The upper bound for counts in a scenario. Larger values are assumed to be errors.
+pub(super) const MAX_COUNT: u32 = 1_000_000;
 
-/// What it means that a message is accepted.
+/// The durability of a message at the time that the broker confirms it.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Accepted {
+enum ConfirmLevel {
     OnDisk,
     InMemory,
     AtReplica,
 }
 
-/// How many nodes consume.
+/// Parses the number of consumers.
 pub(super) fn consumers(args: &mut Fields<'_>) -> u32 {
-    let doc = "how many nodes are consumers, from node 1 on; node 0 is the broker, and all others are producers";
-    let consumers = args.field("consumers", whole(1..=MANY).or(1), doc);
-    match args.has_nodes_beside("the broker", "consumers", consumers.into()) {
+    let doc = "Number of consumers, starting at node 1. Node 0 is the broker, and the remaining nodes are producers.";
+    let consumers = args.field("consumers", whole(1..=MAX_COUNT).or(1), doc);
+    match args.has_nodes_excluding("the broker", "consumers", consumers.into()) {
         true => consumers,
         false => 1,
     }
 }
 
-/// What a node is in a cluster with so many consumers.
+/// Returns the role of `node` in a cluster with one broker and `consumers` consumers.
 pub(super) const fn role(node: NodeId, consumers: u32) -> &'static str {
     match node.0 {
         0 => "broker",
@@ -92,16 +95,16 @@ pub(super) const fn role(node: NodeId, consumers: u32) -> &'static str {
     }
 }
 
-/// What a confirmation means.
+/// Parses `accepted`, the durability of a confirmed message.
 pub(super) fn accepted(args: &mut Fields<'_>) -> Durability {
     let accepted = one_of([Durability::OnDisk, Durability::InMemory]).or(Durability::OnDisk);
-    let doc = "what it means that the broker has accepted a message";
+    let doc = "Durability of a message when the broker confirms it";
     args.field("accepted", accepted, doc)
 }
 
-/// Whether they send several messages at once.
-pub(super) fn batching(args: &mut Fields<'_>) -> Option<Batching> {
-    let doc = "producers send several messages at once; without it, each by itself";
+/// Parses the producers' batching settings.
+pub(super) fn batching(args: &mut Fields<'_>) -> Option<BatchConfig> {
+    let doc = "Producer-side batching. Default: none.";
     args.optional(
         "batching",
         structure(format::batching)
@@ -110,242 +113,276 @@ pub(super) fn batching(args: &mut Fields<'_>) -> Option<Batching> {
     )
 }
 
-/// How producers hand their messages over.
+/// Parses the producer settings.
 pub(super) fn producer(args: &mut Fields<'_>) -> ProducerSettings {
-    let doc = "how a producer changes its state and tells of it: with the event in one write with the change, or one after the other";
-    producer_that(
+    let doc = "Method for publishing the event of a state change: transactional outbox, or a dual write in either order";
+    producer_with_methods(
         args,
         doc,
-        [Announce::Outbox, Announce::StateFirst, Announce::EventFirst],
+        [
+            PublishStrategy::Outbox,
+            PublishStrategy::StateFirst,
+            PublishStrategy::EventFirst,
+        ],
     )
 }
 
-/// The same, if there are these ways to tell of a change.
-fn producer_that<const N: usize>(
+/// Parses the producer settings. `options` lists the allowed values of the `announce` field, and `announce_doc` is its
+/// help text.
+fn producer_with_methods<const N: usize>(
     args: &mut Fields<'_>,
     announce: &'static str,
-    ways: [Announce; N],
+    options: [PublishStrategy; N],
 ) -> ProducerSettings {
-    let doc = "how long a producer waits for an answer before it sends a message again";
-    let retry = args.field(
+    let doc = "Time after which a producer retransmits an unconfirmed message";
+    let retry_interval = args.field(
         "retry",
         time_above_zero()
-            .or(Span::from_secs(1))
+            .or(SimDuration::from_secs(1))
             .vary(&[r#""200ms""#, r#""500ms""#]),
         doc,
     );
-    let doc = "how many messages of a producer may be unanswered at once; without it, any number";
-    let in_flight = args.optional("in_flight", whole(1..=MANY).vary(&["1", "2", "4"]), doc);
+    let doc = "Maximum number of unconfirmed messages per producer. Default: unlimited.";
+    let max_in_flight = args.optional(
+        "in_flight",
+        whole(1..=MAX_COUNT).vary(&["1", "2", "4"]),
+        doc,
+    );
     ProducerSettings {
         broker: BROKER,
         mirror: None,
-        waits: true,
-        retry,
-        in_flight,
+        await_confirms: true,
+        retry_interval,
+        max_in_flight,
         batching: None,
-        announce: args.field("announce", one_of(ways).or(Announce::Outbox), announce),
+        strategy: args.field(
+            "announce",
+            one_of(options).or(PublishStrategy::Outbox),
+            announce,
+        ),
         database: None,
-        remembers: true,
-        answer: Body(0),
+        persist_requests: true,
+        details_size: MessageBody(0),
     }
 }
 
-impl Recipe for Queue {
+impl ProtocolSpec for Queue {
     // After a visibility timeout, a consumer may still hold a message that the broker no longer counts.
-    const WHILE_CALM: &'static [&'static str] = &["bounded_buffer"];
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["bounded_buffer"];
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: About = About {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "Queue",
-        what: "a broker hands each message to one of its consumers",
-        messages: Messages::About("4 a message"),
+        description: "message queue with competing consumers (RabbitMQ, SQS)",
+        messages: MessageComplexity::Approximate("4 per message"),
         source: "AMQP 0-9-1; Amazon SQS",
         layers: &["Producer, Broker or Consumer"],
     };
     const NOT_PROMISED: &'static [&'static str] =
         &["partition_order", "every_record_replayed", "exact_counts"];
     const WARNINGS: &'static [&'static str] = &["visible_again", "heartbeat_missed", "taken_over"];
-    const MARKS: &'static [Mark] = &[
-        Mark {
+    const MARKS: &'static [MarkInfo] = &[
+        MarkInfo {
             name: "redelivered",
-            what: "the broker delivers a message again, because an attempt to process it has failed",
+            description: "the broker redelivered a message after a failed attempt",
         },
-        Mark {
+        MarkInfo {
             name: "visible_again",
-            what: "the visibility timeout (`visibility`) expired before the consumer acknowledged a message",
+            description: "the visibility timeout (`visibility`) expired before the consumer acknowledged a message",
         },
-        Mark {
+        MarkInfo {
             name: "processing_failed",
-            what: "a consumer could not process a message",
+            description: "a consumer failed to process a message",
         },
-        Mark {
+        MarkInfo {
             name: "field_missing",
-            what: "a message does not say what its consumer needs",
+            description: "a message lacked a field that its consumer needs",
         },
-        Mark {
+        MarkInfo {
             name: "version_unknown",
-            what: "a consumer has a message of a version that its release does not know",
+            description: "a consumer received a message with an unsupported version",
         },
-        Mark {
+        MarkInfo {
             name: "known_from_inbox",
-            what: "a consumer had processed a message before, and does not do it again",
+            description: "a consumer found a message in its inbox and skipped the duplicate",
         },
-        Mark {
+        MarkInfo {
             name: "heartbeat_missed",
-            what: "a consumer missed its heartbeats, so the broker requeued its messages",
+            description: "a consumer missed its heartbeats, so the broker requeued its messages",
         },
-        Mark {
+        MarkInfo {
             name: "taken_over",
-            what: "the mirror took over from the primary broker",
+            description: "the mirror took over from the primary broker",
         },
-        Mark {
+        MarkInfo {
             name: "reply_unknown",
-            what: "a reply comes again, or to a producer that has forgotten its request",
+            description: "a producer received a duplicate reply, or one for an unknown request",
         },
-        Mark {
+        MarkInfo {
             name: "publish_forbidden",
-            what: "a producer may not publish to this exchange or queue",
+            description: "a producer was not authorized to publish to an exchange or queue",
         },
-        Mark {
+        MarkInfo {
             name: "message_too_large",
-            what: "a message has more bytes than `size_max` allows, and is refused",
+            description: "the broker rejected a message larger than `size_max`",
         },
-        Mark {
+        MarkInfo {
             name: "read_forbidden",
-            what: "a consumer may not read this queue",
+            description: "a consumer was not authorized to read a queue",
         },
-        Mark {
+        MarkInfo {
             name: "unroutable",
-            what: "no queue is bound for a message: it is gone, or refused if it is mandatory",
+            description: "a message matched no queue and was dropped, or rejected if it was mandatory",
         },
-        Mark {
+        MarkInfo {
             name: "broker_message_refused",
-            what: "a message made no sense to who received it",
+            description: "a node received an unexpected message",
         },
     ];
-    const LEVELS: &'static [Metric] = &[
-        Metric::level(
+    const GAUGES: &'static [Metric] = &[
+        Metric::gauge(
             "depth",
-            "messages in the queues of the broker, those included that are being processed",
+            "queue depth: messages at the broker, including unacknowledged ones",
         ),
-        Metric::level(
+        Metric::gauge(
             "queue_bytes",
-            "bytes of the messages in the queues of the broker, if `limit_bytes` limits them",
+            "size of the queued messages in bytes, if `limit_bytes` limits it",
         ),
-        Metric::level(
+        Metric::gauge(
             "buffer",
-            "messages that a consumer has and has not processed",
+            "messages that a consumer has received but not processed",
         ),
-        Metric::level(
+        Metric::gauge(
             "in_doubt",
-            "transactions that the database or the broker has promised to commit, and of which it does not know the decision",
+            "prepared transactions whose outcome the database or the broker does not know",
         ),
     ];
-    const BEGINNING: Beginning = Beginning {
+    const TEMPLATE: Template = Template {
         parameters: "order: ByKey, in_flight: 1, visibility: \"1s\", inbox: true",
         within: "10s",
     };
-    type Port = Cluster<Messaging>;
+    type Port = MessagingCluster<Messaging>;
     type Message = Message;
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
         let queues = queues(args);
-        let ways = [Accepted::OnDisk, Accepted::InMemory, Accepted::AtReplica];
-        let doc = "what it means that the broker has accepted a message; if it has to be at a replica, the node behind the consumers is \
-                   a mirror of the broker, and takes over when that one is gone";
-        let accepted = args.field("accepted", one_of(ways).or(Accepted::OnDisk), doc);
-        let doc = "how long the broker collects what it has to write, to write it at once; without it, it writes each message by \
-                   itself, and those in memory never";
-        let flush = args.optional(
+        let options = [
+            ConfirmLevel::OnDisk,
+            ConfirmLevel::InMemory,
+            ConfirmLevel::AtReplica,
+        ];
+        let doc = "Durability of a message when the broker confirms it. With `AtReplica`, the node after the consumers \
+            mirrors the broker and takes over if it fails.";
+        let accepted = args.field("accepted", one_of(options).or(ConfirmLevel::OnDisk), doc);
+        let doc = "Group commit interval of the broker. Default: write each message individually, or never with `accepted: InMemory`.";
+        let flush_interval = args.optional(
             "flush",
             time_above_zero().vary(&[r#""1ms""#, r#""20ms""#]),
             doc,
         );
-        let doc = "the broker passes messages on to whoever is there, and does not keep them";
+        let doc = "Whether the broker relays messages to available consumers without storing them";
         let transient = args.field("transient", flag().or(false), doc);
-        let waits = [
-            Waits::No,
-            Waits::UntilAccepted,
-            Waits::UntilDelivered,
-            Waits::UntilProcessed,
+        let confirm_mode = [
+            ConfirmMode::No,
+            ConfirmMode::UntilAccepted,
+            ConfirmMode::UntilDelivered,
+            ConfirmMode::UntilProcessed,
         ];
-        let doc = "how long a producer waits, and sends a message again: not at all, or until the broker has it, a consumer has it, or \
-                   a consumer has processed it";
-        let waits = args.field(
+        let doc = "Point until which a producer retransmits a message: not at all, or until it is accepted, delivered or processed";
+        let confirm_mode = args.field(
             "waits",
-            one_of(waits)
-                .or(Waits::UntilAccepted)
+            one_of(confirm_mode)
+                .or(ConfirmMode::UntilAccepted)
                 .vary(&["UntilDelivered", "UntilProcessed"]),
             doc,
         );
-        let acknowledge = one_of([Acknowledge::AfterProcessing, Acknowledge::OnReceipt])
-            .or(Acknowledge::AfterProcessing);
-        let doc = "when a consumer tells the broker that a message is done";
-        let acknowledge = args.field(
+        let ack_mode =
+            one_of([AckMode::AfterProcessing, AckMode::OnReceipt]).or(AckMode::AfterProcessing);
+        let doc = "Time at which a consumer acknowledges a message";
+        let ack_mode = args.field(
             "acknowledge",
-            acknowledge.vary(&["OnReceipt"]).forfeits(CONSUMED),
+            ack_mode.vary(&["OnReceipt"]).forfeits(CONSUMED),
             doc,
         );
-        let doc = "a message that is not acknowledged in this time is delivered again";
-        let visibility = time_above_zero().or(Span::from_secs(30));
-        let visibility = args.field("visibility", visibility.vary(&[r#""1s""#, r#""5s""#]), doc);
-        let doc = "how often the broker asks consumers with messages whether they are there; who misses two questions loses them; \
-                   without it, it does not ask";
-        let heartbeat = args.optional(
+        let doc = "Visibility timeout, after which an unacknowledged message is redelivered";
+        let visibility_timeout = time_above_zero().or(SimDuration::from_secs(30));
+        let visibility_timeout = args.field(
+            "visibility",
+            visibility_timeout.vary(&[r#""1s""#, r#""5s""#]),
+            doc,
+        );
+        let doc = "Heartbeat interval; the broker requeues the messages of a consumer that misses two heartbeats. Default: no heartbeats.";
+        let heartbeat_interval = args.optional(
             "heartbeat",
             time_above_zero().vary(&[r#""200ms""#, r#""1s""#]),
             doc,
         );
-        let doc = "after so many attempts that failed a message is a dead letter; without it, it is tried for ever";
-        let attempts = args.optional(
+        let doc =
+            "Number of failed deliveries before a message is dead-lettered. Default: unlimited.";
+        let max_attempts = args.optional(
             "attempts",
-            whole(1..=MANY).vary(&["1", "3"]).forfeits(CONSUMED),
+            whole(1..=MAX_COUNT).vary(&["1", "3"]).forfeits(CONSUMED),
             doc,
         );
-        let doc = "a message that a producer sends again is not put into the queue again";
+        let doc = "Whether the broker deduplicates retransmitted messages";
         let idempotent = args.field(
             "idempotent",
             flag().or(true).vary(&["false"]).forfeits(NEED_IDEMPOTENCE),
             doc,
         );
-        let doc =
-            "how large a message may be; the broker refuses larger ones; without it, any size";
-        let size_max = args.optional("size_max", size(), doc);
-        let doc = "how many messages a consumer may have at once, as long as it has not acknowledged them; without it, any number";
-        let prefetch = args.optional("prefetch", whole(1..=MANY).vary(&["1", "2", "10"]), doc);
-        let doc = "how many messages a queue holds; without it, any number";
-        let messages = args.optional("limit", whole(1..=MANY).vary(&["1", "3"]), doc);
-        let doc = "how many bytes the messages of a queue may take; without it, any number";
+        let doc = "Maximum message size; larger messages are rejected. Default: unlimited.";
+        let max_message_size = args.optional("size_max", size(), doc);
+        let doc = "Maximum number of unacknowledged messages per consumer. Default: unlimited.";
+        let prefetch = args.optional(
+            "prefetch",
+            whole(1..=MAX_COUNT).vary(&["1", "2", "10"]),
+            doc,
+        );
+        let doc = "Maximum number of messages per queue. Default: unlimited.";
+        let messages = args.optional("limit", whole(1..=MAX_COUNT).vary(&["1", "3"]), doc);
+        let doc = "Maximum total size of the messages in a queue. Default: unlimited.";
         let bytes = args.optional("limit_bytes", size(), doc);
-        let doc = "what becomes of one more: it is refused, or the oldest ones make room for it";
+        let doc = "Behavior of a full queue: reject the new message, or drop the oldest ones";
         let overflow = one_of([Overflow::Reject, Overflow::DropOldest]).or(Overflow::Reject);
         let overflow = args.field("overflow", overflow, doc);
-        let doc = "which messages stay in order, so that the next one waits until the one before is done: none, those with the same key, or all";
-        let order = one_of([Order::Off, Order::ByKey, Order::Total]).or(Order::Off);
+        let doc = "Messages that are delivered one at a time, in order: none, those with the same key, or all";
+        let order = one_of([
+            QueueOrdering::Off,
+            QueueOrdering::ByKey,
+            QueueOrdering::Total,
+        ])
+        .or(QueueOrdering::Off);
         let order = args.field("order", order.vary(&["ByKey", "Total"]), doc);
-        let doc = "how long a consumer processes a message; without it, no time";
-        // A law that cannot be is reported where it is read.
-        let work = args.optional("work", law().vary(&[r#"Uniform("0s", "20ms")"#]), doc);
-        let work = work.and_then(|law| law.sampler().ok());
-        let doc = "how likely an attempt to process a message is to fail";
-        let failure = args.field(
+        let doc = "Processing time per message. Default: zero.";
+        // The parser has already reported an invalid distribution, so the error is ignored below.
+        let processing_time = args.optional(
+            "work",
+            delay_distribution().vary(&[r#"Uniform("0s", "20ms")"#]),
+            doc,
+        );
+        let processing_time = processing_time.and_then(|law| law.sampler().ok());
+        let doc = "Probability that an attempt to process a message fails";
+        let failure_probability = args.field(
             "failure",
             probability().or(Probability::NEVER).vary(&["0.2"]),
             doc,
         );
-        let doc = "consumers write down what they have processed, in one write with its effect, and do not process it again";
+        let doc = "Whether consumers deduplicate messages with an inbox that is written atomically with each effect";
         let inbox = args.field("inbox", flag().or(false).vary(&["true"]), doc);
-        let doc = "what a consumer does with a message of a version (`headers: [\"version=2\"]`) that its release does not know: take it for done, \
-                   fail, or stop until it is started again, which is the next release; without it, consumers know all";
-        let unknown = one_of([Unknown::Drop, Unknown::Fail, Unknown::Stop]);
-        let unknown = args.optional("unknown", unknown, doc);
-        let doc = "what a message holds: all that a consumer needs, or only what it has to ask the producer about";
-        let events = one_of([Events::Fat, Events::Thin]).or(Events::Fat);
+        let doc = "Handling of a message with an unsupported version (`headers: [\"version=2\"]`): drop it, fail, or stop \
+            until a restart upgrades the consumer. Default: all versions are supported.";
+        let unknown_version = one_of([
+            UnknownVersionPolicy::Drop,
+            UnknownVersionPolicy::Fail,
+            UnknownVersionPolicy::Stop,
+        ]);
+        let unknown_version = args.optional("unknown", unknown_version, doc);
+        let doc = "Whether a message carries all data, or consumers must query the producer for it";
+        let events = one_of([EventStyle::Fat, EventStyle::Thin]).or(EventStyle::Fat);
         let events = args.field("events", events.vary(&["Thin"]), doc);
-        let doc = "how large the answer of a producer is that a consumer asks; without it, no more than a few words";
-        let answer = body(args, "answer", doc);
-        let doc = "consumers ask the broker for each message, and if there is none, again after this time; without it, it sends them \
-                   messages by itself";
+        let doc = "Size of the producer's response to such a query. Default: negligible.";
+        let details_size = body(args, "answer", doc);
+        let doc = "Polling interval of consumers while the queue is empty. Default: the broker pushes messages.";
         let polls = args.optional(
             "poll",
             time_above_zero()
@@ -353,44 +390,47 @@ impl Recipe for Queue {
                 .forfeits(&["quiescent"]),
             doc,
         );
-        let doc = "the broker waits for a message so long before it says that there is none";
+        let doc = "Long-polling time: how long the broker holds a poll while the queue is empty";
         let poll_wait = args.field(
             "poll_wait",
-            time().or(Span::ZERO).vary(&[r#""100ms""#]),
+            time().or(SimDuration::ZERO).vary(&[r#""100ms""#]),
             doc,
         );
         let batching = batching(args);
-        let ways = [
-            Announce::Outbox,
-            Announce::StateFirst,
-            Announce::EventFirst,
-            Announce::TwoPhaseCommit,
+        let options = [
+            PublishStrategy::Outbox,
+            PublishStrategy::StateFirst,
+            PublishStrategy::EventFirst,
+            PublishStrategy::TwoPhaseCommit,
         ];
-        let doc = "how a producer changes its state and tells of it: with the event in one write with the change, or one after the other; \
-                   or in one transaction of the broker and a database, which is the node behind the consumers";
-        let producer = producer_that(args, doc, ways);
-        let doc = "producers write down which requests they have made, and know the replies after a crash";
-        let remembers = args.field("remembers", flag().or(true), doc);
+        let doc = "Method for publishing the event of a state change: transactional outbox, a dual write in either order, or \
+            two-phase commit with a database, which is the node after the consumers";
+        let producer = producer_with_methods(args, doc, options);
+        let doc = "Whether producers persist their pending requests, so that they can match replies after a restart";
+        let persist_requests = args.field("remembers", flag().or(true), doc);
         let requesters = queues.queues.iter().filter_map(|queue| queue.requester);
         let requesters: Vec<NodeId> = requesters.collect();
-        for (is_so, field) in [
-            (acknowledge == Acknowledge::OnReceipt, "acknowledge"),
+        for (conflicts, field) in [
+            (ack_mode == AckMode::OnReceipt, "acknowledge"),
             (transient, "transient"),
         ] {
-            if is_so && !requesters.is_empty() {
-                let title = "a reply is written when the request was processed, which the broker does not hear then";
-                let problem = Problem::error(Code::S103, args.place_of(field), title);
-                args.report(problem.label("leave this out, or the `requester` of the queues"));
+            if conflicts && !requesters.is_empty() {
+                let title = "replies require acknowledgment after processing";
+                let problem = Diagnostic::error(Code::S103, args.place_of(field), title);
+                args.report(problem.label("remove this, or the queue's `requester`"));
             }
         }
-        let is_mirrored = accepted == Accepted::AtReplica;
-        let transacts = producer.announce == Announce::TwoPhaseCommit;
-        let is_answered_later = matches!(waits, Waits::UntilDelivered | Waits::UntilProcessed);
-        for (is_so, field, other) in [
+        let is_mirrored = accepted == ConfirmLevel::AtReplica;
+        let transacts = producer.strategy == PublishStrategy::TwoPhaseCommit;
+        let is_answered_later = matches!(
+            confirm_mode,
+            ConfirmMode::UntilDelivered | ConfirmMode::UntilProcessed
+        );
+        for (conflicts, field, other) in [
             (polls.is_some() && transient, "poll", "transient"),
             (polls.is_some() && prefetch.is_some(), "poll", "prefetch"),
             (
-                polls.is_none() && poll_wait > Span::ZERO,
+                polls.is_none() && poll_wait > SimDuration::ZERO,
                 "poll_wait",
                 "poll",
             ),
@@ -401,48 +441,53 @@ impl Recipe for Queue {
             (transacts && is_answered_later, "announce", "waits"),
             (transacts && is_mirrored, "announce", "accepted"),
         ] {
-            if is_so && !args.describing() {
+            if conflicts && !args.describing() {
                 let (title, label) = match (field, other) {
-                    ("poll_wait", _) => ("nobody asks, so nobody waits", "this needs `poll`"),
+                    ("poll_wait", _) => (
+                        "`poll_wait` has no effect without polling",
+                        "requires `poll`",
+                    ),
                     ("poll", "prefetch") => (
-                        "a consumer that asks has one message at a time",
-                        "leave this out, or `prefetch`",
+                        "a polling consumer holds one message at a time",
+                        "remove this or `prefetch`",
                     ),
                     ("announce", _) => (
-                        "a transaction is of one message, which one broker keeps until it is processed",
-                        "leave out what is different, or choose another way to `announce`",
+                        "two-phase commit requires single messages that one broker stores until they are processed",
+                        "remove the conflicting setting, or change `announce`",
                     ),
                     ("poll", _) => (
-                        "nobody can ask a broker that keeps no messages",
-                        "leave this out, or `transient`",
+                        "a transient broker cannot be polled",
+                        "remove this or `transient`",
                     ),
                     (_, "waits") => (
-                        "the broker answers for a batch when it has it",
-                        "leave this out, or `waits`",
+                        "the broker confirms a batch as soon as it accepts it",
+                        "remove this or `waits`",
                     ),
                     _ => (
-                        "a broker that keeps no messages takes no batches",
-                        "leave this out, or `transient`",
+                        "a transient broker does not accept batches",
+                        "remove this or `transient`",
                     ),
                 };
-                let problem = Problem::error(Code::S106, args.place_of(field), title);
+                let problem = Diagnostic::error(Code::S106, args.place_of(field), title);
                 args.report(problem.label(label));
             }
         }
         let next = NodeId(queues.consumers + 1);
         let (mirror, database) = (is_mirrored.then_some(next), transacts.then_some(next));
-        let behind = mirror.or(database);
-        if behind.is_some() {
+        let auxiliary_node = mirror.or(database);
+        if auxiliary_node.is_some() {
             let nodes = u64::from(next.0);
             let (field, role) = match is_mirrored {
-                true => ("accepted", "the mirror of the broker"),
+                true => ("accepted", "the broker's mirror"),
                 false => ("announce", "the database"),
             };
-            args.has_nodes_beside("the broker", field, nodes);
+            args.has_nodes_excluding("the broker", field, nodes);
             if requesters.contains(&next) {
-                let title = format!("node {nodes} is {role}, and makes no requests");
-                let problem = Problem::error(Code::S105, args.place_of("queues"), title);
-                args.report(problem.label(format!("each `requester` has to be above {nodes}")));
+                let title = format!("node {nodes} is {role} and cannot send requests");
+                let problem = Diagnostic::error(Code::S105, args.place_of("queues"), title);
+                args.report(
+                    problem.label(format!("each `requester` must be greater than {nodes}")),
+                );
             }
         }
         Queue {
@@ -450,55 +495,55 @@ impl Recipe for Queue {
                 queues: queues.queues.clone(),
                 routes: queues.routes.clone(),
                 durability: match accepted {
-                    Accepted::OnDisk | Accepted::AtReplica => Durability::OnDisk,
-                    Accepted::InMemory => Durability::InMemory,
+                    ConfirmLevel::OnDisk | ConfirmLevel::AtReplica => Durability::OnDisk,
+                    ConfirmLevel::InMemory => Durability::InMemory,
                 },
-                flush,
-                mirror: mirror.map(|mirror| Pair {
-                    first: BROKER,
+                flush_interval,
+                mirror: mirror.map(|mirror| MirrorSettings {
+                    primary: BROKER,
                     mirror,
-                    retry: producer.retry,
+                    retry_interval: producer.retry_interval,
                 }),
                 transient,
-                waits,
-                heartbeat,
-                visibility,
-                attempts,
+                confirm_mode,
+                heartbeat_interval,
+                visibility_timeout,
+                max_attempts,
                 idempotent,
-                size_max,
+                max_message_size,
                 prefetch,
-                polls: polls.map(|_| poll_wait),
-                limit: Limit { messages, bytes },
+                poll_wait: polls.map(|_| poll_wait),
+                limit: QueueLimit { messages, bytes },
                 overflow,
                 order,
             },
             consumer: ConsumerSettings {
                 broker: BROKER,
                 mirror,
-                receipts: waits == Waits::UntilDelivered,
-                acknowledge,
+                receipts: confirm_mode == ConfirmMode::UntilDelivered,
+                ack_mode,
                 prefetch,
-                work,
-                failure,
+                processing_time,
+                failure_probability,
                 inbox,
-                unknown,
+                unknown_version,
                 events,
-                polling: polls.map(|every| Polling {
-                    every,
-                    retry: poll_wait.saturating_add(producer.retry),
+                polling: polls.map(|interval| PollSettings {
+                    interval,
+                    retry_interval: poll_wait.saturating_add(producer.retry_interval),
                 }),
-                fields: FieldUse::default(),
+                fields: FieldPolicy::default(),
             },
             producer: ProducerSettings {
                 mirror,
-                waits: waits != Waits::No,
+                await_confirms: confirm_mode != ConfirmMode::No,
                 batching,
                 database,
-                remembers,
-                answer,
+                persist_requests,
+                details_size,
                 ..producer
             },
-            behind,
+            auxiliary_node,
             queues,
         }
     }
@@ -511,33 +556,33 @@ impl Recipe for Queue {
         check_names(operation, demand, self.queues.routes.as_ref());
     }
 
-    fn bears(&self, _: u32) -> Option<Resilience> {
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
         let is_one_queue = self.queues.routes.is_none();
         let consumers = self.queues.consumers;
         if is_one_queue && self.broker.mirror.is_some() {
-            return Some(Resilience {
-                faulty: 1,
-                rule: "the mirror of the broker is left",
+            return Some(FaultTolerance {
+                max_faulty: 1,
+                rule: "the broker's mirror survives",
                 among: (0, 0),
             });
         }
-        if !is_one_queue || self.broker.heartbeat.is_none() {
-            return Some(ALL_COME_BACK);
+        if !is_one_queue || self.broker.heartbeat_interval.is_none() {
+            return Some(ALL_RESTART);
         }
-        Some(Resilience {
-            faulty: consumers - 1,
-            rule: "a consumer is left",
+        Some(FaultTolerance {
+            max_faulty: consumers - 1,
+            rule: "one consumer survives",
             among: (1, consumers),
         })
     }
 
-    /// Producers do.
+    /// Returns whether `node` is a producer.
     fn takes_requests(&self, node: NodeId) -> bool {
-        node.0 > self.queues.consumers && Some(node) != self.behind
+        node.0 > self.queues.consumers && Some(node) != self.auxiliary_node
     }
 
     fn role(&self, node: NodeId) -> &'static str {
-        match Some(node) == self.behind {
+        match Some(node) == self.auxiliary_node {
             true if self.producer.database.is_some() => "database",
             true => "mirror",
             false => role(node, self.queues.consumers),
@@ -561,7 +606,7 @@ impl Recipe for Queue {
     ) -> impl Protocol<Offers = Self::Port, Needs = Link<Message, FairLoss>> {
         if self.takes_requests(node) || Some(node) == self.producer.database {
             Either::Left(Producer::new(self.producer))
-        } else if node == BROKER || Some(node) == self.behind {
+        } else if node == BROKER || Some(node) == self.auxiliary_node {
             Either::Right(Either::Left(Broker::new(self.broker)))
         } else {
             let fields = self.queues.fields_of(node);

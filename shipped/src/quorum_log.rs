@@ -1,9 +1,9 @@
-//! `QuorumLog`: a partitioned log on several brokers that agree by Raft.
+//! `QuorumLog`: a partitioned log that is replicated with Raft.
 
-use protocols::link::{Itself, Sharing};
-use protocols::messaging::{Cluster, Messaging, Producer};
-use protocols::partitioned_log::in_sync::{Client, Message};
-use protocols::partitioned_log::{Command, Member, Quorum};
+use protocols::link::{IdentityLink, SharedLink};
+use protocols::messaging::{Messaging, MessagingCluster, Producer};
+use protocols::partitioned_log::in_sync::{LeaderRouter, Message};
+use protocols::partitioned_log::{LogConsumer, QuorumBroker, QuorumCommand};
 use protocols::raft::{Message as LogMessage, Raft, Settings};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
@@ -13,12 +13,14 @@ use sim_core::kernel::protocol::Protocol;
 
 use super::over::majority;
 use super::partitioned_log::{Log, PartitionedLog, check_record};
-use super::queue::MANY;
+use super::queue::MAX_COUNT;
 use super::raft::{MARKS as OF_RAFT, settings};
-use scenarios::format::{About, Beginning, Fields, Mark, Messages, Resilience, structure, whole};
-use scenarios::recipe::Recipe;
+use scenarios::format::{
+    FaultTolerance, Fields, MarkInfo, MessageComplexity, ProtocolInfo, Template, structure, whole,
+};
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// Its parameters.
+/// Parameters of `QuorumLog`.
 #[derive(Clone, Debug)]
 pub struct QuorumLog {
     brokers: u32,
@@ -27,17 +29,17 @@ pub struct QuorumLog {
     raft: Settings,
 }
 
-impl Recipe for QuorumLog {
+impl ProtocolSpec for QuorumLog {
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: About = About {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "QuorumLog",
-        what: "a partitioned log on brokers that agree by Raft",
-        messages: Messages::About("6 a record, and 2*(brokers-1) a write"),
+        description: "partitioned log replicated with Raft (Redpanda)",
+        messages: MessageComplexity::Approximate("6 per record, plus 2*(brokers-1) per write"),
         source: "Ongaro 2014; Redpanda",
-        layers: &["Client or Broker", "Raft beside", "Itself"],
+        layers: &["Client or Broker", "Raft beside", "IdentityLink"],
     };
     const WARNINGS: &'static [&'static str] = &["poll_overdue", "begins_at_end", "offset_missing"];
-    const MARKS: &'static [Mark] = &[
+    const MARKS: &'static [MarkInfo] = &[
         OF_RAFT[0],
         OF_RAFT[1],
         OF_RAFT[2],
@@ -52,31 +54,31 @@ impl Recipe for QuorumLog {
         PartitionedLog::MARKS[4],
         PartitionedLog::MARKS[5],
         PartitionedLog::MARKS[6],
-        Mark {
+        MarkInfo {
             name: "link_message_not_mine",
-            what: "a client received what brokers say to each other",
+            description: "a client received a message meant for a broker",
         },
     ];
-    const LEVELS: &'static [Metric] = PartitionedLog::LEVELS;
-    const BEGINNING: Beginning = Beginning {
+    const GAUGES: &'static [Metric] = PartitionedLog::GAUGES;
+    const TEMPLATE: Template = Template {
         parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",
-        ..Beginning::PATIENT
+        ..Template::LONG_DEADLINE
     };
-    type Port = Cluster<Messaging>;
-    type Message = Either<LogMessage<Command>, Message>;
+    type Port = MessagingCluster<Messaging>;
+    type Message = Either<LogMessage<QuorumCommand>, Message>;
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let doc = "how many nodes are brokers, from node 0 on";
-        let mut brokers = args.field("brokers", whole(1..=MANY).or(3), doc);
-        let doc = "how many nodes are consumers, behind the brokers; all others are producers";
-        let mut consumers = args.field("consumers", whole(1..=MANY).or(1), doc);
+        let doc = "Number of brokers, starting at node 0";
+        let mut brokers = args.field("brokers", whole(1..=MAX_COUNT).or(3), doc);
+        let doc = "Number of consumers, after the brokers; the remaining nodes are producers";
+        let mut consumers = args.field("consumers", whole(1..=MAX_COUNT).or(1), doc);
         let serve = u64::from(brokers) + u64::from(consumers);
         if !args.has_nodes("brokers", brokers.into()) || !args.has_nodes("consumers", serve) {
             (brokers, consumers) = (1, 1);
         }
         let log = Log::read(args, true, brokers..brokers + consumers);
-        let doc = "how the brokers agree, as for `Raft`";
+        let doc = "Raft settings of the brokers";
         let raft = args.field("raft", structure(settings), doc);
         QuorumLog {
             brokers,
@@ -93,14 +95,14 @@ impl Recipe for QuorumLog {
         check_record(operation, request, self.log.broker.groups.count);
     }
 
-    fn bears(&self, _: u32) -> Option<Resilience> {
-        Some(Resilience {
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
+        Some(FaultTolerance {
             among: (0, self.brokers - 1),
             ..majority(self.brokers)
         })
     }
 
-    /// Producers do.
+    /// Returns whether `node` is a producer.
     fn takes_requests(&self, node: NodeId) -> bool {
         node.0 >= self.brokers + self.consumers
     }
@@ -119,13 +121,15 @@ impl Recipe for QuorumLog {
     ) -> impl Protocol<Offers = Self::Port, Needs = Link<Self::Message, FairLoss>> {
         if self.takes_requests(node) {
             let producer = Producer::new(self.log.producer);
-            Either::Left(Client::new(producer, self.brokers).over(Sharing::new()))
+            Either::Left(LeaderRouter::new(producer, self.brokers).over(SharedLink::new()))
         } else if node.0 < self.brokers {
-            let agreed = Raft::new(self.raft).beside(Itself::new());
-            Either::Right(Either::Left(Quorum::new(self.log.broker).over(agreed)))
+            let agreed = Raft::new(self.raft).beside(IdentityLink::new());
+            Either::Right(Either::Left(
+                QuorumBroker::new(self.log.broker).over(agreed),
+            ))
         } else {
-            let member = Member::new(self.log.member);
-            let client = Client::new(member, self.brokers).over(Sharing::new());
+            let member = LogConsumer::new(self.log.member);
+            let client = LeaderRouter::new(member, self.brokers).over(SharedLink::new());
             Either::Right(Either::Right(client))
         }
     }

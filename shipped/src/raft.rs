@@ -1,47 +1,47 @@
-//! `Raft`: a replicated log.
+//! `Raft`: leader-based consensus on a replicated log.
 
-use protocols::raft::{Bug, Message, Raft as Layer, Reads, Settings};
-use protocols::replicated_log::{Demand, ReplicatedLog};
-use protocols::request_ids::{Identified, RequestIds};
+use protocols::raft::{Bug, Message, Raft as Layer, ReadMode, Settings};
+use protocols::replicated_log::{LogRequest, ReplicatedLog};
+use protocols::request_ids::{CommandWithId, RequestIds};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 use super::bugs;
 use super::over::majority;
-use scenarios::family::Family;
 use scenarios::format::{
-    About, Beginning, Code, Fields, Form, Mark, Messages, Problem, Resilience, Variation, flag,
-    one_of, time_above_zero, whole,
+    Code, Diagnostic, FaultTolerance, Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo,
+    Template, Variation, flag, one_of, time_above_zero, whole,
 };
-use scenarios::recipe::Recipe;
+use scenarios::port_spec::PortSpec;
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// Parameters of `Raft`, as scenarios write them.
+/// Parameters of `Raft`.
 #[derive(Clone, Copy, Debug)]
 pub struct Raft {
     settings: Settings,
 }
 
-impl Recipe for Raft {
+impl ProtocolSpec for Raft {
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: About = About {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "Raft",
-        what: "a replicated log: a leader, and a majority that remembers",
-        messages: Messages::About("2*(n-1) a command, and heartbeats"),
+        description: "leader-based consensus on a replicated log",
+        messages: MessageComplexity::Approximate("2*(n-1) per command, plus heartbeats"),
         source: "Ongaro, Ousterhout 2014",
         layers: &["Raft"],
     };
     const WARNINGS: &'static [&'static str] = &["change_postponed", "membership_changed"];
-    const MARKS: &'static [Mark] = &MARKS;
-    const BEGINNING: Beginning = Beginning::PATIENT;
+    const MARKS: &'static [MarkInfo] = &MARKS;
+    const TEMPLATE: Template = Template::LONG_DEADLINE;
     type Port = ReplicatedLog<Text>;
-    type Message = Message<Identified<Text>>;
+    type Message = Message<CommandWithId<Text>>;
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let doc = "how many nodes are members at first, from node 0 on; all, if it is not written";
+        let doc = "Number of initial members, starting at node 0. Default: all nodes.";
         let members = args.optional("members", whole(1..=u32::MAX), doc);
         let members = members.filter(|members| args.has_nodes("members", u64::from(*members)));
         Raft {
@@ -52,18 +52,20 @@ impl Recipe for Raft {
         }
     }
 
-    fn bears(&self, nodes: u32) -> Option<Resilience> {
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
         Some(majority(self.settings.members.unwrap_or(nodes)))
     }
 
     /// Only a member is guaranteed to reach the leader, and a membership change can leave no live majority.
-    fn sample_operations(&self, workload: &[Demand<Text>]) -> &'static [Variation] {
-        const COMMANDS: Variation = <ReplicatedLog<Text> as Family>::SAMPLE_OPERATIONS[0];
+    fn sample_operations(&self, workload: &[LogRequest<Text>]) -> &'static [Variation] {
+        const COMMANDS: Variation = <ReplicatedLog<Text> as PortSpec>::SAMPLE_OPERATIONS[0];
         const CHANGES: Variation =
             Variation::of(&["Add({node})", "Remove({node})"]).forfeits(&["no_lost_command"]);
         const WITH_ALL_MEMBERS: &[Variation] = &[COMMANDS, CHANGES];
         const WITH_NON_MEMBERS: &[Variation] = &[COMMANDS.forfeits(&["no_lost_command"]), CHANGES];
-        let removes = workload.iter().any(|it| matches!(it, Demand::Remove(_)));
+        let removes = workload
+            .iter()
+            .any(|it| matches!(it, LogRequest::Remove(_)));
         match removes || self.settings.members.is_some() {
             true => WITH_NON_MEMBERS,
             false => WITH_ALL_MEMBERS,
@@ -78,86 +80,86 @@ impl Recipe for Raft {
     }
 }
 
-/// What it marks.
-pub const MARKS: [Mark; 8] = [
-    Mark {
+/// The marks that Raft emits.
+pub const MARKS: [MarkInfo; 8] = [
+    MarkInfo {
         name: "election",
-        what: "a node heard of no leader, and became a candidate",
+        description: "a node's election timeout fired and it became a candidate",
     },
-    Mark {
+    MarkInfo {
         name: "leader_elected",
-        what: "a candidate got the votes of a majority",
+        description: "a candidate received votes from a majority and became the leader",
     },
-    Mark {
+    MarkInfo {
         name: "quorum_lost",
-        what: "a leader heard from no majority, and stepped down",
+        description: "the leader lost contact with a majority and stepped down",
     },
-    Mark {
+    MarkInfo {
         name: "log_conflict",
-        what: "a follower replaced entries that are not the leader's",
+        description: "a follower replaced entries that conflict with the leader's log",
     },
-    Mark {
+    MarkInfo {
         name: "snapshot_installed",
-        what: "a follower got a snapshot, as the leader did not have the entries any more",
+        description: "a follower installed a snapshot because the leader had compacted the entries that it needed",
     },
-    Mark {
+    MarkInfo {
         name: "change_postponed",
-        what: "the leader postponed a membership change",
+        description: "the leader postponed a membership change",
     },
-    Mark {
+    MarkInfo {
         name: "raft_message_refused",
-        what: "a message between members made no sense",
+        description: "a node received an unexpected message",
     },
-    Mark {
+    MarkInfo {
         name: "membership_changed",
-        what: "the leader appended a membership change",
+        description: "the leader appended a membership change",
     },
 ];
 
-/// How Raft runs, whoever its members are.
+/// Parses all Raft settings except the initial membership.
 pub fn settings(f: &mut Fields<'_>) -> Settings {
-    let ms = |ms| time_above_zero().or(Span::from_millis(ms));
-    let doc = "a follower that hears of no leader for so long wants to lead, but waits a little longer ..";
-    let election_min = f.field("timeout", ms(150).vary(&[r#""200ms""#, r#""300ms""#]), doc);
-    let doc = ".. up to this, drawn each time; twice the timeout, if it is not written";
-    let election_max = f.optional("timeout_max", time_above_zero(), doc);
-    let election_max = election_max.unwrap_or(election_min.saturating_mul(2));
-    if !f.describing() && election_max < election_min {
+    let ms = |ms| time_above_zero().or(SimDuration::from_millis(ms));
+    let doc = "Minimum election timeout";
+    let election_timeout_min = f.field("timeout", ms(150).vary(&[r#""200ms""#, r#""300ms""#]), doc);
+    let doc = "Maximum election timeout; each timeout is sampled from this range. Default: twice `timeout`.";
+    let election_timeout_max = f.optional("timeout_max", time_above_zero(), doc);
+    let election_timeout_max =
+        election_timeout_max.unwrap_or(election_timeout_min.saturating_mul(2));
+    if !f.describing() && election_timeout_max < election_timeout_min {
         let place = f.place_of("timeout_max");
-        let problem = Problem::error(
+        let problem = Diagnostic::error(
             Code::S105,
             place,
-            "the longest timeout is shorter than the shortest",
+            "the maximum election timeout is less than the minimum",
         );
-        f.report(problem.label(format!("shorter than {election_min}")));
+        f.report(problem.label(format!("less than {election_timeout_min}")));
     }
-    let doc = "how often a leader says that it is there";
-    let heartbeat = f.field("heartbeat", ms(50).vary(&[r#""20ms""#, r#""40ms""#]), doc);
-    let doc =
-        "who wants to lead asks first whether it would be elected, and begins a new term only then";
+    let doc = "Heartbeat interval of the leader";
+    let heartbeat_interval = f.field("heartbeat", ms(50).vary(&[r#""20ms""#, r#""40ms""#]), doc);
+    let doc = "Whether a node runs a Pre-Vote round before it starts a new term";
     let pre_vote = f.field("pre_vote", flag().or(true).vary(&["false"]), doc);
-    let doc = "a leader that hears from no majority steps down, and who hears from a leader elects no other";
+    let doc = "Whether a leader steps down without a quorum, and followers of an active leader reject votes (CheckQuorum)";
     let check_quorum = f.field("check_quorum", flag().or(true).vary(&["false"]), doc);
     let many = |many| whole(1..=1_000_000).or(many);
-    let doc = "how many entries a message has at the most";
-    let batch = f.field("batch", many(64).vary(&["1", "2"]), doc);
-    let doc = "how many entries are sent before the first of them is acknowledged (pipelining)";
+    let doc = "Maximum number of entries per AppendEntries message";
+    let max_batch_size = f.field("batch", many(64).vary(&["1", "2"]), doc);
+    let doc = "Maximum number of unacknowledged entries per follower (pipelining)";
     let window = f.field("window", many(1024).vary(&["1", "2", "8"]), doc);
-    let doc = "how many bytes of a snapshot a message has at the most";
-    let piece = f.field("piece", many(16_384).vary(&["16", "64"]), doc);
-    let doc = "a mistake to be made, as people have made it";
+    let doc = "Maximum size of a snapshot chunk, in bytes";
+    let chunk_size = f.field("piece", many(16_384).vary(&["16", "64"]), doc);
+    let doc = "Bug to plant in the protocol; each has occurred in a real implementation";
     Settings {
         members: None,
-        election_min,
-        election_max,
-        heartbeat,
+        election_timeout_min,
+        election_timeout_max,
+        heartbeat_interval,
         pre_vote,
         check_quorum,
-        batch,
+        max_batch_size,
         window,
-        piece,
-        reads: Reads::ReadIndex,
-        lease_margin: Span::ZERO,
+        chunk_size,
+        read_mode: ReadMode::ReadIndex,
+        lease_margin: SimDuration::ZERO,
         bug: f.optional("bug", one_of(Bug::ALL).explained(&bugs::RAFT), doc),
     }
 }

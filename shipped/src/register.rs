@@ -1,9 +1,8 @@
-//! `LastWriterWins`: a replicated register in which the newest write wins; and `QuorumRegister`, which looks as if there were only
-//! one.
+//! Replicated registers: the eventually consistent `LastWriterWins` and the linearizable `QuorumRegister`.
 
 use protocols::register::{
-    Asks, Atomic, LastWriterWins as Layer, QuorumMessage, QuorumRegister as OnQuorums,
-    QuorumSettings, Register, Stamping, Update,
+    Atomic, LastWriterWins as Layer, QuorumMessage, QuorumRegister as OnQuorums, QuorumSettings,
+    Register, RequestTargets, TimestampKind, Update,
 };
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link, Perfect, Req};
@@ -11,60 +10,62 @@ use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 
 use super::over::majority;
-use scenarios::family::Family;
 use scenarios::format::{
-    About, FaultFamily, Fields, Form, Mark, Messages, Resilience, Variation, flag, one_of, whole,
+    FaultFamily, FaultTolerance, Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo,
+    Variation, flag, one_of, whole,
 };
-use scenarios::recipe::Recipe;
+use scenarios::port_spec::PortSpec;
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// Parameters of `LastWriterWins`, as scenarios write them.
+/// Parameters of `LastWriterWins`.
 #[derive(Clone, Copy, Debug)]
 pub struct LastWriterWins {
-    stamps: Stamping,
+    stamps: TimestampKind,
 }
 
-impl Recipe for LastWriterWins {
-    const ABOUT: About = About {
+impl ProtocolSpec for LastWriterWins {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "LastWriterWins",
-        what: "a replicated register, the newest write wins",
-        messages: Messages::About("n-1 a write"),
+        description: "eventually consistent last-writer-wins (LWW) register",
+        messages: MessageComplexity::Approximate("n-1 per write"),
         source: "RFC 677; Kulkarni et al. 2014",
         layers: &["LastWriterWins"],
     };
-    const MARKS: &'static [Mark] = &[
-        Mark {
+    const MARKS: &'static [MarkInfo] = &[
+        MarkInfo {
             name: "write_took_no_effect",
-            what: "a node's own write was older than what it held",
+            description: "a local write was older than the stored value and had no effect",
         },
-        Mark {
+        MarkInfo {
             name: "older_update_dropped",
-            what: "an update was older than what the node held",
+            description: "an update was older than the stored value and was dropped",
         },
-        Mark {
+        MarkInfo {
             name: "siblings_kept",
-            what: "a node holds the values of concurrent writes side by side",
+            description: "a node kept the values of concurrent writes as siblings",
         },
-        Mark {
+        MarkInfo {
             name: "stamp_refused",
-            what: "an update bore a stamp that no replica of its kind makes",
+            description: "an update had an invalid timestamp",
         },
     ];
-    const WHILE_CALM: &'static [&'static str] = &["convergence"];
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["convergence"];
     type Port = Register<Text>;
     type Message = Update<Text>;
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        use Stamping::{Hybrid, Versions, Wall};
+        use TimestampKind::{Hybrid, Versions, Wall};
         let stamps = one_of([Wall, Hybrid, Versions]).or(Wall);
-        let doc = "what tells which write is newer: wall clocks, hybrid logical clocks, or version vectors";
+        let doc =
+            "Timestamps that order writes: wall clocks, hybrid logical clocks, or version vectors";
         LastWriterWins {
             stamps: args.field("stamps", stamps.vary(&["Hybrid"]), doc),
         }
     }
 
     fn excludes(&self, family: FaultFamily) -> Option<&'static str> {
-        (family == FaultFamily::Clocks && self.stamps == Stamping::Wall)
+        (family == FaultFamily::Clocks && self.stamps == TimestampKind::Wall)
             .then_some("wall-clock timestamps assume synchronized clocks")
     }
 
@@ -76,24 +77,24 @@ impl Recipe for LastWriterWins {
     }
 }
 
-/// Parameters of `QuorumRegister`, as scenarios write them.
+/// Parameters of `QuorumRegister`.
 #[derive(Clone, Copy, Debug)]
 pub struct QuorumRegister {
     settings: QuorumSettings,
 }
 
-impl Recipe for QuorumRegister {
+impl ProtocolSpec for QuorumRegister {
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: About = About {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "QuorumRegister",
-        what: "a replicated register, read and written on quorums",
-        messages: Messages::About("4*(n-1) a read or write"),
+        description: "linearizable register with read and write quorums (ABD)",
+        messages: MessageComplexity::Approximate("4*(n-1) per operation"),
         source: "Attiya, Bar-Noy, Dolev 1995",
         layers: &["QuorumRegister"],
     };
-    const MARKS: &'static [Mark] = &[Mark {
+    const MARKS: &'static [MarkInfo] = &[MarkInfo {
         name: "register_message_refused",
-        what: "a message made no sense to who received it",
+        description: "a node received an unexpected message",
     }];
     type Port = Register<Text, Atomic>;
     type Message = QuorumMessage<Text>;
@@ -104,52 +105,45 @@ impl Recipe for QuorumRegister {
             let quorum = args.optional(name, whole(1..=u32::MAX), doc);
             quorum.filter(|quorum| args.has_nodes(name, u64::from(*quorum)))
         };
-        let read = quorum(
-            "read",
-            "how many replicas have to answer who asks for the value; a majority, if it is not written",
-        );
-        let write = quorum(
-            "write",
-            "how many have to store a value; a majority, if it is not written",
-        );
-        let doc = "who reads makes sure first that enough replicas hold what it returns";
+        let read_quorum = quorum("read", "Read quorum size. Default: a majority.");
+        let write_quorum = quorum("write", "Write quorum size. Default: a majority.");
+        let doc = "Whether a read writes its result back to a quorum before it returns";
         let write_back = args.field("write_back", flag().or(true), doc);
-        let doc = "only one node writes, so it need not ask for the last version";
-        let one_writer = args.field("one_writer", flag().or(false), doc);
-        let doc = "who is asked: all nodes, and the first answers count; or only as many as have to answer, itself and others that \
-                   are drawn each time";
-        let asks = one_of([Asks::All, Asks::Quorum]).or(Asks::All);
-        let asks = args.field("asks", asks, doc);
+        let doc = "Whether there is a single writer, which then skips the query phase";
+        let single_writer = args.field("one_writer", flag().or(false), doc);
+        let doc = "Replicas that an operation contacts: all of them, or only the local node and a random rest of a quorum";
+        let targets = one_of([RequestTargets::All, RequestTargets::Quorum]).or(RequestTargets::All);
+        let targets = args.field("asks", targets, doc);
         QuorumRegister {
             settings: QuorumSettings {
-                read,
-                write,
+                read_quorum,
+                write_quorum,
                 write_back,
-                one_writer,
-                asks,
+                single_writer,
+                targets,
             },
         }
     }
 
-    fn bears(&self, nodes: u32) -> Option<Resilience> {
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
         let majority = majority(nodes);
-        if self.settings.asks == Asks::Quorum {
-            return Some(Resilience {
-                faulty: 0,
+        if self.settings.targets == RequestTargets::Quorum {
+            return Some(FaultTolerance {
+                max_faulty: 0,
                 ..majority
             });
         }
         let size = |quorum: Option<u32>| quorum.unwrap_or(nodes / 2 + 1);
-        let largest = size(self.settings.read).max(size(self.settings.write));
-        Some(Resilience {
-            faulty: majority.faulty.min(nodes.saturating_sub(largest)),
+        let largest = size(self.settings.read_quorum).max(size(self.settings.write_quorum));
+        Some(FaultTolerance {
+            max_faulty: majority.max_faulty.min(nodes.saturating_sub(largest)),
             ..majority
         })
     }
 
     fn sample_operations(&self, _: &[Req<Self::Port>]) -> &'static [Variation] {
         const READS: &[Variation] = &[Variation::of(&["Read"])];
-        match self.settings.one_writer {
+        match self.settings.single_writer {
             true => READS,
             false => Self::Port::SAMPLE_OPERATIONS,
         }

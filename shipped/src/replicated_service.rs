@@ -1,46 +1,51 @@
-//! `ReplicatedService`: remote calls to a server that is replicated by Raft.
+//! `ReplicatedService`: an RPC service that is replicated with Raft.
 
-use protocols::link::{Itself, Sharing};
-use protocols::raft::{Message as LogMessage, Raft, Reads, Settings};
-use protocols::rpc::{Balance, Client, Commit, Message, Policy, Replica, Retention, Rpc, Service};
+use protocols::link::{IdentityLink, SharedLink};
+use protocols::raft::{Message as LogMessage, Raft, ReadMode, Settings};
+use protocols::rpc::{
+    CallPolicy, Client, CommitRecord, DedupRetention, LoadBalancing, Message, ReplicatedServer,
+    Rpc, Service,
+};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link};
 use sim_core::kernel::protocol::Protocol;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 use super::over::majority;
 use super::raft::{MARKS as OF_RAFT, settings};
-use super::rpc_fields::{idempotency, patience};
+use super::rpc_fields::{idempotency, retry_policy};
 use scenarios::Services;
 use scenarios::format::{
-    About, Beginning, Code, FaultFamily, Fields, Form, Mark, Messages, Problem, Resilience, one_of,
-    structure, time, whole,
+    Code, Diagnostic, FaultFamily, FaultTolerance, Fields, Form, MarkInfo, MessageComplexity,
+    ProtocolInfo, Template, one_of, structure, time, whole,
 };
-use scenarios::recipe::Recipe;
+use scenarios::protocol_spec::ProtocolSpec;
 
 type Request = <Services as Service>::Request;
 
-/// Parameters of `ReplicatedService`, as scenarios write them.
+/// Parameters of `ReplicatedService`.
 #[derive(Clone, Debug)]
 pub struct ReplicatedService {
     servers: u32,
-    policy: Policy,
-    retention: Option<Retention>,
+    policy: CallPolicy,
+    retention: Option<DedupRetention>,
     compact_every: u64,
     log: Settings,
 }
 
-impl Recipe for ReplicatedService {
+impl ProtocolSpec for ReplicatedService {
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: About = About {
+    // A paused client cannot end a call at its deadline.
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["deadline_respected"];
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "ReplicatedService",
-        what: "remote calls to replicas that are one server, by Raft",
-        messages: Messages::About("2 a call, and 2*(servers-1) for the log"),
+        description: "linearizable RPC service replicated with Raft",
+        messages: MessageComplexity::Approximate("2 per call, plus 2*(servers-1) for the log"),
         source: "Ongaro 2014; RIFL 2015",
-        layers: &["Client or Replica", "Raft beside", "Itself"],
+        layers: &["Client or Replica", "Raft beside", "IdentityLink"],
     };
-    const MARKS: &'static [Mark] = &[
+    const MARKS: &'static [MarkInfo] = &[
         OF_RAFT[0],
         OF_RAFT[1],
         OF_RAFT[2],
@@ -48,89 +53,89 @@ impl Recipe for ReplicatedService {
         OF_RAFT[4],
         OF_RAFT[5],
         OF_RAFT[6],
-        Mark {
+        MarkInfo {
             name: "timed_out",
-            what: "a client had no answer to an attempt in time",
+            description: "an attempt timed out",
         },
-        Mark {
+        MarkInfo {
             name: "retry_succeeded",
-            what: "a call was answered after it had been tried again",
+            description: "a call succeeded after a retry",
         },
-        Mark {
+        MarkInfo {
             name: "deadline_passed",
-            what: "a client gave a call up, because its deadline had come",
+            description: "a client abandoned a call at its deadline",
         },
-        Mark {
+        MarkInfo {
             name: "conflict",
-            what: "another client was faster, so a client begins anew",
+            description: "a conditional update conflicted with another client and was restarted",
         },
-        Mark {
+        MarkInfo {
             name: "duplicate_suppressed",
-            what: "a call was known already, and not carried out again",
+            description: "a server recognized a duplicate call and did not execute it again",
         },
-        Mark {
+        MarkInfo {
             name: "key_expired",
-            what: "a call was no longer known, and the leader said so",
+            description: "the leader rejected a call whose idempotency key had expired",
         },
-        Mark {
+        MarkInfo {
             name: "load_shed",
-            what: "as many replies are kept for a client as may be, so its call was refused",
+            description: "a server rejected a call because the client's reply table was full",
         },
-        Mark {
+        MarkInfo {
             name: "call_sent_on",
-            what: "a server said that another one leads",
+            description: "a server redirected a call to the leader",
         },
-        Mark {
+        MarkInfo {
             name: "link_message_not_mine",
-            what: "a client received what servers say to each other",
+            description: "a client received a message meant for a server",
         },
-        Mark {
+        MarkInfo {
             name: "rpc_message_refused",
-            what: "a message made no sense to who received it",
+            description: "a node received an unexpected message",
         },
     ];
     // `no_lost_call` holds only while the client keeps retrying.
-    const BEGINNING: Beginning = Beginning {
+    const TEMPLATE: Template = Template {
         parameters: "retries: 1000",
-        ..Beginning::PATIENT
+        ..Template::LONG_DEADLINE
     };
     type Port = Rpc<Services>;
     type Message =
-        Either<LogMessage<Commit<Request>>, Message<Request, <Services as Service>::Reply>>;
+        Either<LogMessage<CommitRecord<Request>>, Message<Request, <Services as Service>::Reply>>;
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let doc = "how many servers there are, from node 0 on; all other nodes are clients";
+        let doc = "Number of servers, starting at node 0; the remaining nodes are clients";
         let mut servers = args.field("servers", whole(1..=u32::MAX).or(3), doc);
         if !args.has_nodes("servers", u64::from(servers)) {
             servers = 1;
         }
-        let usual = Policy {
-            balance: Balance::Leader,
-            ..Policy::retrying(Span::from_millis(500), 30)
+        let usual = CallPolicy {
+            load_balancing: LoadBalancing::Leader,
+            ..CallPolicy::retrying(SimDuration::from_millis(500), 30)
         };
-        let policy = patience(args, &usual);
+        let policy = retry_policy(args, &usual);
         let retention = idempotency(args);
-        let doc = "after how many entries the log is replaced by the state that follows from it";
+        let doc = "Number of log entries between snapshots";
         let compact_every = args.field(
             "compact_every",
             whole(1..=u64::MAX).or(1000).vary(&["1", "2", "5"]),
             doc,
         );
-        let doc = "how the servers keep one log, as for `Raft`";
+        let doc = "Raft settings of the servers";
         let log = args.field("raft", structure(settings), doc);
-        let doc = "how the leader knows that it may answer a read: it asks a majority, or has its promise for a while";
-        let reads = one_of([Reads::ReadIndex, Reads::Lease]).or(Reads::ReadIndex);
-        let reads = args.field("reads", reads.vary(&["Lease"]), doc);
-        let doc = "how much earlier than the timeout a lease ends, for clocks that differ";
-        let lease_margin = time().or(Span::from_millis(10));
+        let doc = "Method for linearizable reads: ReadIndex confirms leadership with a majority, and Lease relies on clocks";
+        let read_mode = one_of([ReadMode::ReadIndex, ReadMode::Lease]).or(ReadMode::ReadIndex);
+        let read_mode = args.field("reads", read_mode.vary(&["Lease"]), doc);
+        let doc =
+            "Margin for clock drift: a leader lease ends this much before the election timeout";
+        let lease_margin = time().or(SimDuration::from_millis(10));
         let lease_margin = args.field("lease_margin", lease_margin, doc);
-        if !args.describing() && reads == Reads::Lease && !log.check_quorum {
+        if !args.describing() && read_mode == ReadMode::Lease && !log.check_quorum {
             let place = args.place_of("reads");
-            let problem = Problem::error(Code::S105, place, "a lease needs `check_quorum`");
-            args.report(
-                problem.label("without it others elect a new leader while the lease lasts"),
-            );
+            let problem =
+                Diagnostic::error(Code::S105, place, "lease reads require `check_quorum`");
+            args.report(problem.label("otherwise a new leader can be elected during the lease"));
         }
         ReplicatedService {
             servers,
@@ -139,18 +144,18 @@ impl Recipe for ReplicatedService {
             compact_every,
             log: Settings {
                 members: Some(servers),
-                reads,
+                read_mode,
                 lease_margin,
                 ..log
             },
         }
     }
 
-    fn bears(&self, _: u32) -> Option<Resilience> {
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
         Some(majority(self.servers))
     }
 
-    /// Clients do.
+    /// Returns whether `node` is a client.
     fn takes_requests(&self, node: NodeId) -> bool {
         node.0 >= self.servers
     }
@@ -160,7 +165,7 @@ impl Recipe for ReplicatedService {
     }
 
     fn excludes(&self, family: FaultFamily) -> Option<&'static str> {
-        (family == FaultFamily::Clocks && self.log.reads == Reads::Lease)
+        (family == FaultFamily::Clocks && self.log.read_mode == ReadMode::Lease)
             .then_some("lease reads assume that clock drift stays below `lease_margin`")
     }
 
@@ -170,9 +175,9 @@ impl Recipe for ReplicatedService {
     ) -> impl Protocol<Offers = Self::Port, Needs = Link<Self::Message, FairLoss>> {
         if node.0 >= self.servers {
             let servers = (0..self.servers).map(NodeId).collect();
-            return Either::Left(Client::new(self.policy, servers).over(Sharing::new()));
+            return Either::Left(Client::new(self.policy, servers).over(SharedLink::new()));
         }
-        let log = Raft::new(self.log).beside(Itself::new());
-        Either::Right(Replica::new(self.retention, self.compact_every).over(log))
+        let log = Raft::new(self.log).beside(IdentityLink::new());
+        Either::Right(ReplicatedServer::new(self.retention, self.compact_every).over(log))
     }
 }

@@ -1,122 +1,126 @@
-//! `RetryRpc`: remote calls between clients and tiers of servers.
+//! `RetryRpc`: remote procedure calls between clients and tiers of servers.
 
 use std::ops::Range;
 
 use protocols::rpc::{
-    Backends, Capacity, Client, FanOut, Message, Policy, Retention, Rpc, Server, Service, Storage,
+    Backends, CallPolicy, Capacity, Client, DedupRetention, FanOut, Message, Rpc, Server, Service,
+    Storage,
 };
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link};
 use sim_core::kernel::property::Metric;
 use sim_core::kernel::protocol::Protocol;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 use super::rpc_fields::{idempotency, policy, server, storage};
 use scenarios::Services;
 use scenarios::format::{
-    About, Beginning, Fields, Mark, Messages, Resilience, list, one_of, structure, whole,
+    FaultTolerance, Fields, MarkInfo, MessageComplexity, ProtocolInfo, Template, list, one_of,
+    structure, whole,
 };
-use scenarios::recipe::Recipe;
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// Parameters of `RetryRpc`, as scenarios write them.
+/// Parameters of `RetryRpc`.
 #[derive(Clone, Debug)]
 pub struct RetryRpc {
     tiers: Vec<u32>,
-    /// In all tiers.
+    /// The total number of servers in all tiers.
     servers: u32,
-    policy: Policy,
-    between: Policy,
+    policy: CallPolicy,
+    between: CallPolicy,
     fan: FanOut,
-    retention: Option<Retention>,
+    retention: Option<DedupRetention>,
     storage: Storage,
     server: Capacity,
     front: Capacity,
 }
 
-impl Recipe for RetryRpc {
+impl ProtocolSpec for RetryRpc {
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: About = About {
+    // A paused client cannot end a call at its deadline.
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["deadline_respected"];
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "RetryRpc",
-        what: "remote calls: timeouts, retries, keys",
-        messages: Messages::About("2 a call"),
+        description: "RPC with timeouts, retries and idempotency keys",
+        messages: MessageComplexity::Approximate("2 per call"),
         source: "Birrell, Nelson 1984; RIFL 2015",
         layers: &["Client or Server"],
     };
-    const MARKS: &'static [Mark] = &[
-        Mark {
+    const MARKS: &'static [MarkInfo] = &[
+        MarkInfo {
             name: "timed_out",
-            what: "a caller had no answer to an attempt in time",
+            description: "an attempt timed out",
         },
-        Mark {
+        MarkInfo {
             name: "retry_succeeded",
-            what: "a call was answered after it had been tried again",
+            description: "a call succeeded after a retry",
         },
-        Mark {
+        MarkInfo {
             name: "deadline_passed",
-            what: "a caller gave a call up, because its deadline had come",
+            description: "a caller abandoned a call at its deadline",
         },
-        Mark {
+        MarkInfo {
             name: "hedged",
-            what: "a caller asked another server as well",
+            description: "a caller sent a hedged request to another server",
         },
-        Mark {
+        MarkInfo {
             name: "retry_budget_empty",
-            what: "a caller did not try again, because it had done so too often lately",
+            description: "a caller did not retry because its retry budget was exhausted",
         },
-        Mark {
+        MarkInfo {
             name: "too_many_calls",
-            what: "a call was not begun, because too many were under way",
+            description: "a call failed immediately because too many calls were in flight",
         },
-        Mark {
+        MarkInfo {
             name: "breaker_opened",
-            what: "too many attempts failed, so a caller stops asking a server",
+            description: "a circuit breaker opened after too many failures",
         },
-        Mark {
+        MarkInfo {
             name: "breaker_refused",
-            what: "a call was not sent, because a circuit breaker was open",
+            description: "a call failed immediately because a circuit breaker was open",
         },
-        Mark {
+        MarkInfo {
             name: "breaker_closed",
-            what: "a server answers again, so a caller asks it again",
+            description: "a circuit breaker closed after successful probes",
         },
-        Mark {
+        MarkInfo {
             name: "conflict",
-            what: "another client was faster, so a client begins anew",
+            description: "a conditional update conflicted with another client and was restarted",
         },
-        Mark {
+        MarkInfo {
             name: "duplicate_suppressed",
-            what: "a server knew a call already, and did not carry it out again",
+            description: "a server recognized a duplicate call and did not execute it again",
         },
-        Mark {
+        MarkInfo {
             name: "key_expired",
-            what: "a server no longer knew of a call, and said so",
+            description: "a server rejected a call whose idempotency key had expired",
         },
-        Mark {
+        MarkInfo {
             name: "load_shed",
-            what: "a server had too much to do, and refused a call",
+            description: "an overloaded server rejected a call",
         },
-        Mark {
+        MarkInfo {
             name: "work_too_late",
-            what: "a server dropped a call that nobody waited for any more",
+            description: "a server dropped a call whose deadline had passed",
         },
-        Mark {
+        MarkInfo {
             name: "call_cancelled",
-            what: "a server dropped a call that another had answered",
+            description: "a server dropped a call that the caller had canceled",
         },
-        Mark {
+        MarkInfo {
             name: "rpc_message_refused",
-            what: "a message made no sense to who received it",
+            description: "a node received an unexpected message",
         },
     ];
-    const LEVELS: &'static [Metric] = &[Metric::level(
+    const GAUGES: &'static [Metric] = &[Metric::gauge(
         "queue",
-        "calls that wait at a server for a thread or a core",
+        "calls that wait for a thread or a core at a server",
     )];
-    // What is lost is said again only after a while.
-    const BEGINNING: Beginning = Beginning {
+    // A lost message is retried only after a timeout.
+    const TEMPLATE: Template = Template {
         parameters: "retries: 20",
-        ..Beginning::PATIENT
+        ..Template::LONG_DEADLINE
     };
     type Port = Rpc<Services>;
     type Message = Message<<Services as Service>::Request, <Services as Service>::Reply>;
@@ -124,25 +128,25 @@ impl Recipe for RetryRpc {
 
     fn read(args: &mut Fields<'_>) -> Self {
         use FanOut::{One, Parallel, Sequential};
-        let doc = "how many servers there are, from node 0 on, tier by tier: clients ask the first tier, each tier the \
-                   next one, and the last one carries calls out; all other nodes are clients";
+        let doc = "Number of servers in each tier, starting at node 0. Clients call the first tier, each tier calls the \
+            next, and the last executes the calls. The remaining nodes are clients.";
         let mut tiers = args.field("tiers", list(whole(1..=u32::MAX)).or(&[1]), doc);
         let servers = tiers.iter().copied().map(u64::from).sum();
         if !args.has_nodes("tiers", servers) {
             tiers = vec![1];
         }
-        let usual = Policy::retrying(Span::from_secs(1), 3);
+        let usual = CallPolicy::retrying(SimDuration::from_secs(1), 3);
         let clients = policy(args, &usual);
-        let doc = "what the tiers in front do when the tier behind does not answer; as clients do, if it is not written";
+        let doc = "Retry policy for calls between tiers. Default: that of the clients.";
         let tiers_between = structure(|f| policy(f, &clients));
         let between = args.optional("between", tiers_between, doc);
-        let doc = "how a tier asks the tier behind: one server of it, all at once, or all one after the other";
+        let doc = "Fan-out to the next tier: one server, all in parallel, or all sequentially";
         let fan = args.field("fan", one_of([One, Parallel, Sequential]).or(One), doc);
         let retention = idempotency(args);
         let storage = storage(args);
-        let doc = "how the servers of the last tier work";
+        let doc = "Capacity of the servers in the last tier";
         let capacity = args.field("server", structure(server), doc);
-        let doc = "how the servers of the tiers in front work; as those of the last, if it is not written";
+        let doc = "Capacity of the servers in the other tiers. Default: the same as `server`.";
         let front = args.optional("front", structure(server), doc);
         RetryRpc {
             between: between.unwrap_or_else(|| clients.clone()),
@@ -157,16 +161,17 @@ impl Recipe for RetryRpc {
         }
     }
 
-    /// A server that is gone for good leaves the calls that it had, and its part of the state.
-    fn bears(&self, nodes: u32) -> Option<Resilience> {
-        Some(Resilience {
-            faulty: nodes.saturating_sub(self.servers),
+    /// Tolerates permanent crashes of clients only. A server's permanent crash loses its pending calls and its part of
+    /// the state.
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+        Some(FaultTolerance {
+            max_faulty: nodes.saturating_sub(self.servers),
             rule: "only clients",
             among: (self.servers, u32::MAX),
         })
     }
 
-    /// Clients do.
+    /// Returns whether `node` is a client.
     fn takes_requests(&self, node: NodeId) -> bool {
         node.0 >= self.servers
     }
@@ -194,14 +199,14 @@ impl Recipe for RetryRpc {
             None => Server::new(self.server, self.retention, self.storage),
             Some(servers) => {
                 let proxy = Server::new(self.front, self.retention, Storage::Volatile);
-                proxy.in_front_of(Backends {
+                proxy.with_backends(Backends {
                     servers,
-                    fan: self.fan,
+                    fan_out: self.fan,
                     policy: self.between,
                 })
             }
         };
         let in_front = place.checked_sub(1).map(|place| servers(&tiers[place]));
-        Either::Right(server.behind(in_front.unwrap_or_default()))
+        Either::Right(server.with_frontends(in_front.unwrap_or_default()))
     }
 }

@@ -1,45 +1,44 @@
-//! The policies and server models of remote calls, as scenarios write them.
+//! Parsers for the call policies and server settings of the RPC protocols.
 
 use protocols::rpc::{
-    Backoff, Balance, BreakerSettings, BudgetSettings, Capacity, Hedge, Jitter, LateRetry, Policy,
-    Retention, Storage,
+    Backoff, CallPolicy, Capacity, CircuitBreakerSettings, DedupRetention, HedgingPolicy, Jitter,
+    LateRetry, LoadBalancing, RetryBudgetSettings, Storage,
 };
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 use scenarios::format::{
-    Fields, Form, built, flag, law, number, one_named, one_of, structure, time, time_above_zero,
-    whole,
+    Fields, Form, built, delay_distribution, flag, number, one_named, one_of, structure, time,
+    time_above_zero, whole,
 };
 
-/// A number of the scenario in thousandths.
+/// Converts a number to thousandths, rounding to the nearest integer.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
-    reason = "the field has a range above zero, and thousandths of it fit"
+    reason = "the range of the field is positive and fits in thousandths"
 )]
 fn permille(number: f64) -> u32 {
     (number * 1000.0 + 0.5) as u32
 }
 
-/// How long a caller tries, and how often; what is not written, and all else, is as in `like`.
-pub(super) fn patience(f: &mut Fields<'_>, like: &Policy) -> Policy {
-    let doc = "how long a caller waits for an answer to one attempt, on its monotonic clock";
+/// Parses the timeout, retry limit, backoff and deadline. All other settings and omitted fields come from `defaults`.
+pub(super) fn retry_policy(f: &mut Fields<'_>, defaults: &CallPolicy) -> CallPolicy {
+    let doc = "Timeout per attempt, on the caller's monotonic clock";
     let timeout = f.field(
         "timeout",
         time_above_zero()
-            .or(like.timeout)
+            .or(defaults.timeout)
             .vary(&[r#""200ms""#, r#""400ms""#])
             .forfeits(EXECUTED),
         doc,
     );
-    let retries = whole(0..=MANY).or(like.retries);
-    let retries = f.field(
+    let max_retries = whole(0..=MAX_COUNT).or(defaults.max_retries);
+    let max_retries = f.field(
         "retries",
-        retries.vary(&["0", "1", "10"]).forfeits(EXECUTED),
-        "how often it tries again",
+        max_retries.vary(&["0", "1", "10"]).forfeits(EXECUTED),
+        "Maximum number of retries",
     );
-    let doc =
-        "how long it waits before it does; without it, from 10ms to 1s, doubling, with full jitter";
+    let doc = "Backoff between attempts. Default: exponential from 10ms to 1s with full jitter.";
     let waits = built(&["Exponential", "Constant", "Immediate"], backoff);
     let backoff = f.optional(
         "backoff",
@@ -48,33 +47,31 @@ pub(super) fn patience(f: &mut Fields<'_>, like: &Policy) -> Policy {
             .forfeits(EXECUTED),
         doc,
     );
-    let doc =
-        "how long a whole call may take, with all its attempts; without it, as long as these take";
+    let doc = "Deadline for a call, including all attempts. Default: none.";
     let deadline = f.optional(
         "deadline",
         time().vary(&[r#""100ms""#, r#""2s""#]).forfeits(EXECUTED),
         doc,
     );
-    Policy {
+    CallPolicy {
         timeout,
-        retries,
-        backoff: backoff.unwrap_or(like.backoff),
-        deadline: deadline.or(like.deadline),
-        ..like.clone()
+        max_retries,
+        backoff: backoff.unwrap_or(defaults.backoff),
+        deadline: deadline.or(defaults.deadline),
+        ..defaults.clone()
     }
 }
 
-/// What a caller does when no answer comes; what is not written is as in `like`.
-pub(super) fn policy(f: &mut Fields<'_>, like: &Policy) -> Policy {
-    let patience = patience(f, like);
-    let doc =
-        "what is left of the deadline goes along with the call; if not, every tier begins anew";
-    let propagates = f.field(
+/// Parses a complete call policy. Omitted fields come from `defaults`.
+pub(super) fn policy(f: &mut Fields<'_>, defaults: &CallPolicy) -> CallPolicy {
+    let patience = retry_policy(f, defaults);
+    let doc = "Whether the remaining deadline is propagated to the next tier";
+    let propagate_deadline = f.field(
         "propagate",
-        flag().or(like.propagates).vary(&["false"]),
+        flag().or(defaults.propagate_deadline).vary(&["false"]),
         doc,
     );
-    let doc = "how many retries and hedges there may be; without it, any number";
+    let doc = "Retry budget, which limits retries and hedged requests. Default: unlimited.";
     let budget = f.optional(
         "budget",
         structure(budget)
@@ -82,8 +79,7 @@ pub(super) fn policy(f: &mut Fields<'_>, like: &Policy) -> Policy {
             .forfeits(EXECUTED),
         doc,
     );
-    let doc =
-        "when it stops asking a server that does not answer (circuit breaker); without it, never";
+    let doc = "Circuit breaker for each server. Default: none.";
     let breaker = f.optional(
         "breaker",
         structure(breaker)
@@ -91,7 +87,8 @@ pub(super) fn policy(f: &mut Fields<'_>, like: &Policy) -> Policy {
             .forfeits(EXECUTED),
         doc,
     );
-    let doc = "when it asks another server as well, and takes the first answer; without it, never";
+    let doc =
+        "Hedged requests: also call another server and use the first response. Default: none.";
     let hedge = f.optional(
         "hedge",
         structure(hedge).vary(&[r#"(after: "10ms")"#]).forfeits(&[
@@ -102,42 +99,49 @@ pub(super) fn policy(f: &mut Fields<'_>, like: &Policy) -> Policy {
         ]),
         doc,
     );
-    let doc = "how many calls may be under way at once, one more fails (bulkhead)";
-    let in_flight = whole(1..=MANY).or(like.in_flight.unwrap_or(10_000));
+    let doc = "Maximum number of concurrent calls; further calls fail immediately (bulkhead)";
+    let in_flight = whole(1..=MAX_COUNT).or(defaults.max_in_flight.unwrap_or(10_000));
     let in_flight = f.field(
         "in_flight",
         in_flight.vary(&["1", "2"]).forfeits(EXECUTED),
         doc,
     );
-    let doc = "which server of the tier is asked, attempt by attempt: the first, each in turn, any, or of so many that are drawn the one with the fewest calls of this caller; without it, the first";
+    let doc = "Load balancing per attempt: the first server, round-robin, random, or the least loaded of a random sample. Default: the first.";
     let ways = built(&["First", "RoundRobin", "Random", "Least"], balance);
     let balance = f.optional("balance", ways, doc);
-    let doc = "an attempt that was not answered in time is cancelled, as HTTP and gRPC clients do: a late answer counts for nothing";
-    let cancels = f.field(
+    let doc = "Whether an attempt that times out is canceled and its late response ignored, as in HTTP and gRPC clients";
+    let cancel_on_timeout = f.field(
         "cancel",
-        flag().or(like.cancels).vary(&["true"]).forfeits(EXECUTED),
+        flag()
+            .or(defaults.cancel_on_timeout)
+            .vary(&["true"])
+            .forfeits(EXECUTED),
         doc,
     );
-    Policy {
-        propagates,
-        budget: budget.or(like.budget),
-        breaker: breaker.or(like.breaker),
-        hedge: hedge.or(like.hedge),
-        in_flight: Some(in_flight),
-        balance: balance.unwrap_or(like.balance),
-        cancels,
+    CallPolicy {
+        propagate_deadline,
+        budget: budget.or(defaults.budget),
+        breaker: breaker.or(defaults.breaker),
+        hedge: hedge.or(defaults.hedge),
+        max_in_flight: Some(in_flight),
+        load_balancing: balance.unwrap_or(defaults.load_balancing),
+        cancel_on_timeout,
         ..patience
     }
 }
 
-fn balance(f: &mut Fields<'_>) -> Balance {
+fn balance(f: &mut Fields<'_>) -> LoadBalancing {
     match f.name() {
-        "First" => Balance::First,
-        "RoundRobin" => Balance::RoundRobin,
-        "Random" => Balance::Random,
+        "First" => LoadBalancing::PickFirst,
+        "RoundRobin" => LoadBalancing::RoundRobin,
+        "Random" => LoadBalancing::Random,
         _ => {
             f.positional();
-            Balance::Least(f.field("of", whole(1..=MANY).or(2), "so many are drawn"))
+            LoadBalancing::LeastRequest(f.field(
+                "of",
+                whole(1..=MAX_COUNT).or(2),
+                "Number of servers to sample",
+            ))
         }
     }
 }
@@ -145,25 +149,25 @@ fn balance(f: &mut Fields<'_>) -> Balance {
 /// The properties that require a client to retry until its call is executed.
 const EXECUTED: &[&str] = &["no_lost_call", "exactly_once_effect"];
 
-/// More of anything is taken for a mistake.
-const MANY: u32 = 1_000_000;
+/// The upper bound for counts in a scenario. Larger values are assumed to be errors.
+const MAX_COUNT: u32 = 1_000_000;
 
 fn backoff(f: &mut Fields<'_>) -> Backoff {
-    let ms = |ms| time_above_zero().or(Span::from_millis(ms));
+    let ms = |ms| time_above_zero().or(SimDuration::from_millis(ms));
     match f.name() {
         "Exponential" => {
-            let base = f.field("base", ms(10), "the first wait");
-            let doc = "how much longer each wait is than the one before";
+            let base = f.field("base", ms(10), "Initial backoff");
+            let doc = "Multiplier per attempt";
             let factor = f.field("factor", number(1.0..=1000.0).or(2.0), doc);
             Backoff {
                 base,
                 factor_permille: permille(factor),
-                max: f.field("max", ms(1_000), "no wait is longer"),
+                max: f.field("max", ms(1_000), "Maximum backoff"),
                 jitter: jitter(f, Jitter::Full),
             }
         }
         "Constant" => {
-            let base = f.field("wait", time_above_zero(), "every wait");
+            let base = f.field("wait", time_above_zero(), "Backoff before each retry");
             let jitter = jitter(f, Jitter::None);
             Backoff {
                 base,
@@ -173,9 +177,9 @@ fn backoff(f: &mut Fields<'_>) -> Backoff {
             }
         }
         _ => Backoff {
-            base: Span::ZERO,
+            base: SimDuration::ZERO,
             factor_permille: 1000,
-            max: Span::ZERO,
+            max: SimDuration::ZERO,
             jitter: Jitter::None,
         },
     }
@@ -188,114 +192,124 @@ fn jitter(f: &mut Fields<'_>, default: Jitter) -> Jitter {
         ("Equal", Jitter::Equal),
         ("Decorrelated", Jitter::Decorrelated),
     ]);
-    let doc = "what is drawn from a wait v: v itself, 0 to v, v/2 to v, or the base to three times the wait before";
+    let doc = "Jitter for a backoff v: none, 0 to v, v/2 to v, or from the base to three times the previous backoff";
     f.field("jitter", jitter.or(default), doc)
 }
 
-fn budget(f: &mut Fields<'_>) -> BudgetSettings {
-    let doc = "so many retries a call, on average";
+fn budget(f: &mut Fields<'_>) -> RetryBudgetSettings {
+    let doc = "Average number of retries allowed per call";
     let ratio = f.field("ratio", number(0.0..=1000.0).or(0.1), doc);
-    BudgetSettings {
-        permille: permille(ratio),
-        burst: f.field("burst", whole(0..=MANY).or(10), "so many more in a burst"),
+    RetryBudgetSettings {
+        deposit_permille: permille(ratio),
+        burst: f.field(
+            "burst",
+            whole(0..=MAX_COUNT).or(10),
+            "Additional retries allowed in a burst",
+        ),
     }
 }
 
-fn breaker(f: &mut Fields<'_>) -> BreakerSettings {
-    let second = || time_above_zero().or(Span::from_secs(1));
-    let (five, one) = (whole(1..=MANY).or(5), whole(1..=MANY).or(1));
-    BreakerSettings {
-        failures: f.field("failures", five, "so many attempts that fail .."),
-        within: f.field("within", second(), ".. within so long open it"),
-        reset: f.field("reset", second(), "how long it stays open before a probe"),
-        probes: f.field("probes", one, "how many probes must succeed to close it"),
+fn breaker(f: &mut Fields<'_>) -> CircuitBreakerSettings {
+    let second = || time_above_zero().or(SimDuration::from_secs(1));
+    let (five, one) = (whole(1..=MAX_COUNT).or(5), whole(1..=MAX_COUNT).or(1));
+    CircuitBreakerSettings {
+        failure_threshold: f.field("failures", five, "Number of failures that open the breaker"),
+        window: f.field("within", second(), "Window in which failures are counted"),
+        reset_timeout: f.field(
+            "reset",
+            second(),
+            "Time that the breaker stays open before it allows a probe",
+        ),
+        success_threshold: f.field(
+            "probes",
+            one,
+            "Number of successful probes that close the breaker",
+        ),
     }
 }
 
-fn hedge(f: &mut Fields<'_>) -> Hedge {
-    let doc = "after so long without an answer: about as long as 95 of 100 answers take";
-    let after = f.field("after", time_above_zero(), doc);
-    let doc = "the slower server is told to stop";
-    let cancels = f.field("cancel", flag().or(true), doc);
-    Hedge { after, cancels }
+fn hedge(f: &mut Fields<'_>) -> HedgingPolicy {
+    let doc = "Delay before the hedged request; typically the 95th percentile of the latency";
+    let delay = f.field("after", time_above_zero(), doc);
+    let doc = "Whether the slower request is canceled";
+    let cancel_slower = f.field("cancel", flag().or(true), doc);
+    HedgingPolicy {
+        delay,
+        cancel_slower,
+    }
 }
 
-/// How long servers keep completion records; `None`: they keep none.
-pub(super) fn idempotency(f: &mut Fields<'_>) -> Option<Retention> {
+/// Parses how long servers keep completion records for deduplication. Returns `None` if deduplication is off.
+pub(super) fn idempotency(f: &mut Fields<'_>) -> Option<DedupRetention> {
     let keys = built(&["Off", "Keys"], |f| {
         (f.name() == "Keys").then(|| retention(f))
     });
-    let doc = "how servers tell a call that they know from a new one: not at all, or by its key";
+    let doc = "Deduplication of calls at servers: none, or by idempotency key";
     f.field("idempotency", keys.or("Keys()"), doc)
 }
 
-fn retention(f: &mut Fields<'_>) -> Retention {
-    let doc = "how long a reply is kept, on the server's wall clock";
+fn retention(f: &mut Fields<'_>) -> DedupRetention {
+    let doc = "Retention time of a cached reply, on the server's wall clock";
     let ttl = f.field(
         "ttl",
         time_above_zero()
-            .or(Span::from_secs(60))
+            .or(SimDuration::from_secs(60))
             .vary(&[r#""100ms""#, r#""1s""#])
             .forfeits(EXECUTED),
         doc,
     );
-    let doc =
-        "how many replies are kept for one client; while there is no room, its calls are refused";
-    let per_client = f.field(
+    let doc = "Maximum number of cached replies per client; further calls are rejected";
+    let max_per_client = f.field(
         "table",
-        whole(1..=MANY)
+        whole(1..=MAX_COUNT)
             .or(1024)
             .vary(&["1", "2"])
             .forfeits(EXECUTED),
         doc,
     );
     let late = one_named([("Expire", LateRetry::Expired), ("Forget", LateRetry::New)]);
-    let doc = "what becomes of a call whose reply is no longer kept: it is answered with Expired, or taken for a new one";
+    let doc = "Handling of a retry whose cached reply has expired: respond with Expired, or execute it as a new call";
     let late_retry = f.field("then", late.or(LateRetry::Expired), doc);
-    Retention {
+    DedupRetention {
         ttl,
-        per_client,
+        max_per_client,
         late_retry,
     }
 }
 
-/// What servers keep over a crash.
+/// Parses `storage`, which selects the server data that survives a crash.
 pub(super) fn storage(f: &mut Fields<'_>) -> Storage {
     use Storage::{Durable, Volatile, VolatileTable};
     let storage = one_of([Durable, VolatileTable, Volatile]).or(Durable);
-    let doc = "what servers keep over a crash: state and table of calls in one write, the state alone, or nothing";
+    let doc = "Server data that survives a crash: the state and the reply table (written atomically), only the state, or nothing";
     f.field("storage", storage, doc)
 }
 
-/// What a server can carry out at once.
+/// Parses the capacity of a server: threads, cores, queue limit and service times.
 pub(super) fn server(f: &mut Fields<'_>) -> Capacity {
-    let doc = "how many calls are begun and not ended at once; without it, an event loop, which is never short of threads";
-    let threads = f.optional("threads", whole(1..=MANY).vary(&["1", "2"]), doc);
-    let cores = whole(1..=MANY).or(1);
-    let cores = f.field(
-        "cores",
-        cores.vary(&["2"]),
-        "how many of them compute at once",
-    );
-    let doc = "how many calls may wait for a thread; of an event loop, how many it may have; one more is refused";
-    let queue = f.field(
+    let doc = "Size of the thread pool. Default: an event loop with unlimited concurrency.";
+    let threads = f.optional("threads", whole(1..=MAX_COUNT).vary(&["1", "2"]), doc);
+    let cores = whole(1..=MAX_COUNT).or(1);
+    let cores = f.field("cores", cores.vary(&["2"]), "Number of CPU cores");
+    let doc = "Maximum number of calls that wait for a thread, or that an event loop holds; further calls are rejected";
+    let queue_limit = f.field(
         "queue",
-        whole(0..=MANY)
+        whole(0..=MAX_COUNT)
             .or(1_000)
             .vary(&["0", "1"])
             .forfeits(EXECUTED),
         doc,
     );
-    // A law that cannot be is reported where it is read.
-    let service_time = || law().vary(&[r#"Uniform("0s", "20ms")"#]);
+    // The parser has already reported an invalid distribution, so the error is ignored below.
+    let service_time = || delay_distribution().vary(&[r#"Uniform("0s", "20ms")"#]);
     let mut law = |name, doc| f.optional(name, service_time(), doc)?.sampler().ok();
-    let cpu = law("cpu", "how long a call computes; without it, no time");
-    let doc = "how long it then waits for a disk or the like, keeping its thread but no core; without it, no time";
+    let cpu = law("cpu", "CPU time per call. Default: zero.");
+    let doc = "I/O time per call, during which it holds a thread but no core. Default: zero.";
     let io = law("io", doc);
     Capacity {
         threads,
         cores,
-        queue,
+        queue_limit,
         cpu,
         io,
     }

@@ -1,76 +1,77 @@
-//! `Saga`: steps at several services, which are compensated if one of them is refused.
+//! `Saga`: a transaction with one step at each of several services. If a service rejects its step, the earlier steps
+//! are compensated.
 
 use protocols::saga::{
-    Bug, Cluster, Coordinator, CoordinatorSettings, Message, Service, ServiceSettings,
+    Bug, Coordinator, CoordinatorSettings, Message, SagaCluster, SagaService, ServiceSettings,
 };
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link};
 use sim_core::kernel::property::Metric;
 use sim_core::kernel::protocol::Protocol;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 use super::bugs;
-use super::queue::{ALL_COME_BACK, MANY};
+use super::queue::{ALL_RESTART, MAX_COUNT};
 use scenarios::format::{
-    About, Beginning, Code, Fields, Form, Mark, Messages, Problem, Resilience, list, one_of,
-    time_above_zero, whole,
+    Code, Diagnostic, FaultTolerance, Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo,
+    Template, list, one_of, time_above_zero, whole,
 };
-use scenarios::recipe::Recipe;
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// Parameters of `Saga`, as scenarios write them.
+/// Parameters of `Saga`.
 #[derive(Clone, Debug)]
 pub struct Saga {
     settings: CoordinatorSettings,
-    /// Those of the first services.
+    /// The capacity of each service, in order. Services without an entry are unlimited.
     capacity: Vec<u32>,
-    tells: Option<Span>,
+    advertise_interval: Option<SimDuration>,
 }
 
-impl Recipe for Saga {
+impl ProtocolSpec for Saga {
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: About = About {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "Saga",
-        what: "a step at each service, or all are compensated",
-        messages: Messages::About("2*s for s services"),
+        description: "distributed transaction with compensating actions",
+        messages: MessageComplexity::Approximate("2*s for s services"),
         source: "Garcia-Molina, Salem 1987",
         layers: &["Coordinator or Service"],
     };
-    const MARKS: &'static [Mark] = &[Mark {
+    const MARKS: &'static [MarkInfo] = &[MarkInfo {
         name: "saga_message_refused",
-        what: "a message made no sense to who received it",
+        description: "a node received an unexpected message",
     }];
-    const LEVELS: &'static [Metric] = &[Metric::level(
+    const GAUGES: &'static [Metric] = &[Metric::gauge(
         "taken",
-        "steps at a service that are done and not compensated",
+        "steps that a service has executed and not compensated",
     )];
-    const BEGINNING: Beginning = Beginning::PATIENT;
-    type Port = Cluster;
+    const TEMPLATE: Template = Template::LONG_DEADLINE;
+    type Port = SagaCluster;
     type Message = Message;
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let doc = "how many nodes are services, from node 1 on: each does one step of a saga, in this order; all others coordinate sagas";
-        let services = args.field("services", whole(1..=MANY).or(2), doc);
-        let is_there = args.has_nodes_beside("a coordinator", "services", services.into());
-        let doc = "for how many sagas each service has room, in their order; those that are not named have room for all";
-        let capacity = args.field("capacity", list(whole(0..=MANY)), doc);
+        let doc = "Number of services, starting at node 1; each executes one step of a saga, in order. The other nodes are coordinators.";
+        let services = args.field("services", whole(1..=MAX_COUNT).or(2), doc);
+        let is_there = args.has_nodes_excluding("a coordinator", "services", services.into());
+        let doc = "Number of sagas that each service can accept, in order; services without an entry are unlimited";
+        let capacity = args.field("capacity", list(whole(0..=MAX_COUNT)), doc);
         if capacity.len() > services as usize && !args.describing() {
             let title = format!(
-                "`capacity` has room for {} services, and there are {services}",
+                "`capacity` has {} entries, but there are {services} services",
                 capacity.len()
             );
-            let problem = Problem::error(Code::S101, args.place_of("capacity"), title);
-            args.report(problem.label("one number for each service"));
+            let problem = Diagnostic::error(Code::S101, args.place_of("capacity"), title);
+            args.report(problem.label("expected at most one entry per service"));
         }
-        let doc = "services do every step, and tell coordinators so often whether they have room: these refuse sagas by what they have heard last; \
-                   without it, services refuse steps";
-        let tells = args.optional("tells", time_above_zero(), doc);
-        let doc = "how long a coordinator waits for an answer before it asks again";
-        let retry = args.field(
+        let doc = "Interval at which services advertise spare capacity; coordinators then reject sagas based on the last \
+            report. Default: services reject steps themselves.";
+        let advertise_interval = args.optional("tells", time_above_zero(), doc);
+        let doc = "Time after which a coordinator retransmits an unanswered request";
+        let retry_interval = args.field(
             "retry",
             time_above_zero()
-                .or(Span::from_secs(1))
+                .or(SimDuration::from_secs(1))
                 .vary(&[r#""100ms""#, r#""500ms""#]),
             doc,
         );
@@ -79,19 +80,19 @@ impl Recipe for Saga {
         Saga {
             settings: CoordinatorSettings {
                 services: if is_there { services } else { 1 },
-                retry,
-                bug: args.optional("bug", bug, "a mistake to be made"),
+                retry_interval,
+                bug: args.optional("bug", bug, "Bug to plant in the protocol"),
             },
             capacity,
-            tells,
+            advertise_interval,
         }
     }
 
-    fn bears(&self, _: u32) -> Option<Resilience> {
-        Some(ALL_COME_BACK)
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
+        Some(ALL_RESTART)
     }
 
-    /// Coordinators do.
+    /// Returns whether `node` is a coordinator.
     fn takes_requests(&self, node: NodeId) -> bool {
         node.0 == 0 || node.0 > self.settings.services
     }
@@ -106,14 +107,14 @@ impl Recipe for Saga {
     fn layers(
         self,
         node: NodeId,
-    ) -> impl Protocol<Offers = Cluster, Needs = Link<Message, FairLoss>> {
+    ) -> impl Protocol<Offers = SagaCluster, Needs = Link<Message, FairLoss>> {
         if self.takes_requests(node) {
             return Either::Left(Coordinator::new(self.settings));
         }
         let place = node.index() - 1;
-        Either::Right(Service::new(ServiceSettings {
+        Either::Right(SagaService::new(ServiceSettings {
             capacity: self.capacity.get(place).copied(),
-            tells: self.tells,
+            report_interval: self.advertise_interval,
             bug: self.settings.bug,
         }))
     }

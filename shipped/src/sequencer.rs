@@ -1,53 +1,54 @@
-//! `SequencerMulticast`: one order for all, told by one process.
+//! `SequencerMulticast`: total order broadcast with a fixed sequencer.
 
-use protocols::link::Itself;
+use protocols::link::IdentityLink;
 use protocols::multicast::{
     AnyMulticast, AnyMulticastMessage, BestEffort, Multicast, MulticastKind, TotalOrder,
 };
-use protocols::order::{FixedSequencer, Form, Numbering, Request};
+use protocols::order::{FixedSequencer, SequencerBroadcast, SequencerUnicast, SequencerVariant};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Link, Perfect};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 
-use super::over::{CHOSEN, MULTICAST_MISPLACED, RELAY_SAVED_A_NODE, bears, over};
+use super::over::{CHOSEN, MULTICAST_MISPLACED, RELAY_SAVED_A_NODE, fault_tolerance, over};
 
 use scenarios::format::{
-    About, Cost, Fields, Form as _, Mark, Messages, Resilience, node, one_named,
+    FaultTolerance, Fields, Form as _, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo,
+    node, one_named,
 };
-use scenarios::recipe::Recipe;
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// Parameters of `SequencerMulticast`, as scenarios write them.
+/// Parameters of `SequencerMulticast`.
 #[derive(Clone, Copy, Debug)]
 pub struct SequencerMulticast {
-    form: Form,
+    form: SequencerVariant,
     sequencer: NodeId,
     over: MulticastKind,
 }
 
-impl Recipe for SequencerMulticast {
-    const ABOUT: About = About {
+impl ProtocolSpec for SequencerMulticast {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "SequencerMulticast",
-        what: "a fixed sequencer numbers the messages",
-        // For a caster that is not the sequencer.
-        messages: Messages::Exactly(&[
-            Cost {
-                form: "",
+        description: "total order broadcast with a fixed sequencer",
+        // The costs for a sender other than the sequencer.
+        messages: MessageComplexity::Exact(&[
+            MessageCost {
+                arguments: "",
                 net: "n",
                 with_self: "n+1",
                 steps: "2",
                 kinds: &[],
             },
-            Cost {
-                form: "form: BB",
+            MessageCost {
+                arguments: "form: BB",
                 net: "2*(n-1)",
                 with_self: "2*n",
                 steps: "2",
                 kinds: &[],
             },
-            Cost {
-                form: "form: UUB",
+            MessageCost {
+                arguments: "form: UUB",
                 net: "n+1",
                 with_self: "n+2",
                 steps: "3",
@@ -55,40 +56,44 @@ impl Recipe for SequencerMulticast {
             },
         ]),
         source: "Défago, Schiper, Urbán 2004",
-        layers: &["FixedSequencer", "Itself beside", CHOSEN],
+        layers: &["FixedSequencer", "IdentityLink beside", CHOSEN],
     };
-    const MARKS: &'static [Mark] = &[
-        Mark {
+    const MARKS: &'static [MarkInfo] = &[
+        MarkInfo {
             name: "sequencer_waited",
-            what: "a message has its number, but an earlier one is missing",
+            description: "a sequenced message waits for an earlier one",
         },
-        Mark {
+        MarkInfo {
             name: "sequencer_refused",
-            what: "a request or a number made no sense to who received it",
+            description: "a node received an invalid request or sequence number",
         },
         MULTICAST_MISPLACED,
         RELAY_SAVED_A_NODE,
     ];
-    const WHILE_CALM: &'static [&'static str] = &["validity", "agreement"];
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["validity", "agreement"];
     type Port = Multicast<Text, TotalOrder>;
-    type Message = Either<Request<Text>, AnyMulticastMessage<Numbering<Text>>>;
+    type Message = Either<SequencerUnicast<Text>, AnyMulticastMessage<SequencerBroadcast<Text>>>;
     type Links = Perfect;
 
-    /// The sequencer has a message less to send.
+    /// Returns `false` for the sequencer, whose own broadcasts need fewer network messages.
     fn costs_as_stated(&self, node: NodeId) -> bool {
         node != self.sequencer
     }
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let form = one_named([("UB", Form::Ub), ("BB", Form::Bb), ("UUB", Form::Uub)]);
-        let doc = "send to the sequencer, which casts (UB); cast, and the sequencer casts the number (BB); ask for a \
-                   number, then cast (UUB)";
-        let form = args.field("form", form.or(Form::Ub).vary(&["BB", "UUB"]), doc);
-        let sequencer = args.field(
-            "sequencer",
-            node().or(NodeId(0)),
-            "who numbers the messages",
+        let form = one_named([
+            ("UB", SequencerVariant::Ub),
+            ("BB", SequencerVariant::Bb),
+            ("UUB", SequencerVariant::Uub),
+        ]);
+        let doc = "Variant: unicast to the sequencer, which broadcasts (UB); broadcast, then the sequencer broadcasts the \
+            number (BB); or request a number, then broadcast (UUB)";
+        let form = args.field(
+            "form",
+            form.or(SequencerVariant::Ub).vary(&["BB", "UUB"]),
+            doc,
         );
+        let sequencer = args.field("sequencer", node().or(NodeId(0)), "Sequencer node");
         let over = over(args, MulticastKind::BestEffort);
         SequencerMulticast {
             form,
@@ -97,8 +102,8 @@ impl Recipe for SequencerMulticast {
         }
     }
 
-    fn bears(&self, nodes: u32) -> Option<Resilience> {
-        bears(self.over, nodes)
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+        fault_tolerance(self.over, nodes)
     }
 
     fn layers(
@@ -107,6 +112,6 @@ impl Recipe for SequencerMulticast {
     ) -> impl Protocol<Offers = Self::Port, Needs = Link<Self::Message, Perfect>> {
         let chosen = AnyMulticast::new(self.over);
         FixedSequencer::<_, BestEffort>::new(self.form, self.sequencer)
-            .over(Itself::new().beside(chosen))
+            .over(IdentityLink::new().beside(chosen))
     }
 }

@@ -1,52 +1,53 @@
-//! `Swim`: group membership by probes, and by gossip about what they found.
+//! `Swim`: group membership with probe-based failure detection and gossip dissemination.
 
 use protocols::detector::{Detector, EventuallyAccurate};
 use protocols::gossip::swim::{Message, ProbeOrder, Refutation, Settings, Swim as Layer};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link};
 use sim_core::kernel::protocol::Protocol;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 use scenarios::format::{
-    About, Beginning, Fields, Form, Mark, Messages, flag, one_of, time, time_above_zero, whole,
+    Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo, Template, flag, one_of, time,
+    time_above_zero, whole,
 };
-use scenarios::recipe::Recipe;
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// Parameters of `Swim`, as scenarios write them.
+/// Parameters of `Swim`.
 #[derive(Clone, Copy, Debug)]
 pub struct Swim {
     settings: Settings,
 }
 
-impl Recipe for Swim {
-    const ABOUT: About = About {
+impl ProtocolSpec for Swim {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "Swim",
-        what: "probe a member a period, gossip about what was found",
-        messages: Messages::About("2*n a period"),
+        description: "gossip-based membership and failure detection (SWIM)",
+        messages: MessageComplexity::Approximate("2*n per period"),
         source: "Das et al. 2002",
         layers: &["Swim"],
     };
-    const MARKS: &'static [Mark] = &[
-        Mark {
+    const MARKS: &'static [MarkInfo] = &[
+        MarkInfo {
             name: "probe_failed",
-            what: "a member answered neither a probe nor the proxies within the period",
+            description: "a member answered neither a direct nor an indirect probe within the period",
         },
-        Mark {
+        MarkInfo {
             name: "member_suspected",
-            what: "a node learned that a member is suspected",
+            description: "a node learned that a member is suspected",
         },
-        Mark {
+        MarkInfo {
             name: "suspicion_refuted",
-            what: "a member heard that it is suspected or confirmed, and contradicted",
+            description: "a member refuted a suspicion or failure report about itself",
         },
-        Mark {
+        MarkInfo {
             name: "swim_message_dropped",
-            what: "an answer was late, or a message made no sense",
+            description: "an acknowledgment was late, or a message was unexpected",
         },
     ];
-    const BEGINNING: Beginning = Beginning {
+    const TEMPLATE: Template = Template {
         parameters: "suspicion: \"2s\", reconnect: \"1s\"",
-        ..Beginning::PATIENT
+        ..Template::LONG_DEADLINE
     };
     type Port = Detector<EventuallyAccurate>;
     type Message = Message;
@@ -54,16 +55,16 @@ impl Recipe for Swim {
 
     fn read(args: &mut Fields<'_>) -> Self {
         use ProbeOrder::{Random, RoundRobin};
-        let ms = Span::from_millis;
+        let ms = SimDuration::from_millis;
         let number = || whole(0..=1_000);
-        let doc = "how often a node probes another";
+        let doc = "Protocol period: the interval between probes";
         let period = args.field(
             "period",
             time_above_zero().or(ms(1_000)).vary(&[r#""500ms""#]),
             doc,
         );
-        let doc = "how long it waits for an answer before it asks proxies";
-        let timeout = args.field(
+        let doc = "Timeout of a direct probe, after which indirect probes are sent";
+        let ping_timeout = args.field(
             "timeout",
             time_above_zero().or(ms(300)).vary(&[r#""100ms""#]),
             doc,
@@ -71,36 +72,42 @@ impl Recipe for Swim {
         let proxies = args.field(
             "proxies",
             number().or(3).vary(&["1", "5"]),
-            "how many proxies it asks",
+            "Number of members that are asked to probe indirectly",
         );
-        let doc = "whom it probes: a random member, or down a shuffled list";
-        let order = args.field(
+        let doc = "Choice of the probe target: random, or round-robin over a shuffled list";
+        let probe_order = args.field(
             "probe",
             one_of([Random, RoundRobin])
                 .or(RoundRobin)
                 .vary(&["Random"]),
             doc,
         );
-        let doc = "how long a suspect has to contradict; 0s: who does not answer has failed";
-        let suspicion = args.field("suspicion", time().or(ms(5_000)).vary(&[r#""3s""#]), doc);
-        let doc = "the same while nobody else suspects it: the time shrinks to `suspicion` with three others who do (Lifeguard); without it, it is always `suspicion`";
+        let doc = "Suspicion timeout, within which a suspect can refute; 0s declares a failure immediately";
+        let suspicion_timeout =
+            args.field("suspicion", time().or(ms(5_000)).vary(&[r#""3s""#]), doc);
+        let doc = "Initial suspicion timeout, which falls to `suspicion` after three independent confirmations (Lifeguard). \
+            Default: `suspicion`.";
         let suspicion_max = args.optional(
             "suspicion_max",
             time().vary(&[r#""8s""#]).forfeits(&["strong_completeness"]),
             doc,
         );
-        let refute = args.field("refute", flag().or(true), "who is wronged contradicts");
-        let doc = "an update is told so many times the logarithm of the number of nodes";
+        let refute = args.field(
+            "refute",
+            flag().or(true),
+            "Whether a falsely suspected member refutes the suspicion",
+        );
+        let doc = "Retransmission multiplier: each update is gossiped lambda * log(n) times";
         let lambda = args.field("lambda", number().or(3).vary(&["2", "5"]), doc);
-        let doc = "how many updates ride along on a message";
-        let carried = args.field("carried", number().or(8).vary(&["2", "16"]), doc);
-        let doc = "how often a member that failed is asked whether it is back; 0s: never";
-        let reconnect = args.field(
+        let doc = "Maximum number of updates piggybacked on a message";
+        let max_piggyback = args.field("carried", number().or(8).vary(&["2", "16"]), doc);
+        let doc = "Interval between attempts to contact failed members; 0s disables them";
+        let reconnect_interval = args.field(
             "reconnect",
             time().or(ms(10_000)).vary(&[r#""1s""#, r#""2s""#]),
             doc,
         );
-        let doc = "it doubts itself first: with each probe that fails it gives others more time, up to so many times as much again (Lifeguard); without it, it does not";
+        let doc = "Maximum local health multiplier: each failed probe lengthens the node's own timeouts (Lifeguard). Default: disabled.";
         let health = args.optional(
             "health",
             number()
@@ -111,20 +118,20 @@ impl Recipe for Swim {
         Swim {
             settings: Settings {
                 period,
-                timeout,
+                ping_timeout,
                 proxies,
-                order,
-                suspicion,
-                suspicion_max: suspicion_max.unwrap_or(Span::ZERO),
-                refuting: if refute {
+                probe_order,
+                suspicion_timeout,
+                max_suspicion_timeout: suspicion_max.unwrap_or(SimDuration::ZERO),
+                refutation: if refute {
                     Refutation::On
                 } else {
                     Refutation::Off
                 },
                 lambda,
-                carried,
-                reconnect,
-                health: health.unwrap_or(0),
+                max_piggyback,
+                reconnect_interval,
+                max_health_multiplier: health.unwrap_or(0),
             },
         }
     }

@@ -1,7 +1,7 @@
-//! `Topics`: a broker tells subscribers what is published.
+//! `Topics`: a topic-based publish/subscribe broker, as in MQTT.
 
 use protocols::publish_subscribe::{
-    Broker, BrokerSettings, Client, ClientSettings, Cluster, Message, Quality,
+    Broker, BrokerSettings, Client, ClientSettings, Message, PubSubCluster, QoS,
 };
 use protocols::queue::Overflow;
 use sim_core::kernel::either::Either;
@@ -9,21 +9,21 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link};
 use sim_core::kernel::property::Metric;
 use sim_core::kernel::protocol::Protocol;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
-use super::queue::{ALL_COME_BACK, BROKER, MANY};
+use super::queue::{ALL_RESTART, BROKER, MAX_COUNT};
 use scenarios::format::{
-    About, Beginning, Code, Fields, Form, Mark, Messages, Problem, Resilience, flag, one_of,
-    time_above_zero, whole,
+    Code, Diagnostic, FaultTolerance, Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo,
+    Template, flag, one_of, time_above_zero, whole,
 };
-use scenarios::recipe::Recipe;
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// Its parameters.
+/// Parameters of `Topics`.
 #[derive(Clone, Copy, Debug)]
 pub struct Topics {
-    quality: Quality,
+    quality: QoS,
     durable: bool,
-    retry: Span,
+    retry: SimDuration,
     in_flight: Option<u32>,
     receipts: bool,
     prefetch: Option<u32>,
@@ -31,67 +31,67 @@ pub struct Topics {
     overflow: Overflow,
 }
 
-impl Recipe for Topics {
-    const ABOUT: About = About {
+impl ProtocolSpec for Topics {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "Topics",
-        what: "a broker tells all subscribers of a topic what is published",
-        messages: Messages::About("2+2*s for s subscribers"),
+        description: "publish/subscribe broker with topics (MQTT)",
+        messages: MessageComplexity::Approximate("2+2*s for s subscribers"),
         source: "MQTT 3.1.1",
         layers: &["Client or Broker"],
     };
-    const MARKS: &'static [Mark] = &[
-        Mark {
+    const MARKS: &'static [MarkInfo] = &[
+        MarkInfo {
             name: "notice_dropped",
-            what: "a subscriber will not hear of an event, because others wait for it",
+            description: "an event was dropped because the subscriber's queue was full",
         },
-        Mark {
+        MarkInfo {
             name: "heard_before",
-            what: "an event came again to a client that is to hear of it once",
+            description: "a client ignored a duplicate event",
         },
-        Mark {
+        MarkInfo {
             name: "broker_message_refused",
-            what: "a message made no sense to who received it",
+            description: "a node received an unexpected message",
         },
     ];
-    const LEVELS: &'static [Metric] = &[Metric::level(
+    const GAUGES: &'static [Metric] = &[Metric::gauge(
         "depth",
-        "events that subscribers have not acknowledged, one for each subscriber",
+        "unacknowledged events, counted once per subscriber",
     )];
-    // What is lost is said again only after a while.
-    const BEGINNING: Beginning = Beginning {
+    // A lost message is retransmitted only after a timeout.
+    const TEMPLATE: Template = Template {
         parameters: "quality: ExactlyOnce",
-        ..Beginning::PATIENT
+        ..Template::LONG_DEADLINE
     };
-    type Port = Cluster;
+    type Port = PubSubCluster;
     type Message = Message;
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        use Quality::{AtLeastOnce, AtMostOnce, ExactlyOnce};
-        let doc = "how hard an event is delivered: sent once; sent until acknowledged; or that, and copies are ignored";
+        use QoS::{AtLeastOnce, AtMostOnce, ExactlyOnce};
+        let doc = "Quality of service (QoS): send once, retransmit until acknowledged, or also deduplicate";
         let quality = one_of([AtMostOnce, AtLeastOnce, ExactlyOnce]).or(AtLeastOnce);
         let quality = args.field("quality", quality.vary(&["ExactlyOnce"]), doc);
-        let doc = "subscriptions outlive a crash of their client, and what comes meanwhile is kept";
+        let doc =
+            "Whether subscriptions survive a client's crash, with events queued in the meantime";
         let durable = args.field("durable", flag().or(true), doc);
-        let doc = "how long clients and broker wait for an answer before they send again";
-        let retry = time_above_zero().or(Span::from_secs(1));
+        let doc = "Retransmission timeout of clients and the broker";
+        let retry = time_above_zero().or(SimDuration::from_secs(1));
         let retry = args.field("retry", retry.vary(&[r#""200ms""#, r#""500ms""#]), doc);
-        let doc = "how many events of a client may be under way to the broker at once; without it, any number; one by one they keep their order";
-        let in_flight = args.optional("in_flight", whole(1..=MANY).vary(&["1", "2"]), doc);
-        let doc = "publishers are told who has not acknowledged an event in that time";
+        let doc = "Maximum number of unacknowledged publishes per client; 1 preserves their order. Default: unlimited.";
+        let in_flight = args.optional("in_flight", whole(1..=MAX_COUNT).vary(&["1", "2"]), doc);
+        let doc = "Whether publishers are notified of subscribers that have not acknowledged an event within `retry`";
         let receipts = args.field("receipts", flag().or(false).vary(&["true"]), doc);
-        let doc = "of how many events a subscriber may be told before it has acknowledged one of them; without it, any number";
-        let prefetch = args.optional("prefetch", whole(1..=MANY).vary(&["1", "2"]), doc);
-        let doc = "how many events may wait for a subscriber; without it, any number";
+        let doc = "Maximum number of unacknowledged events per subscriber. Default: unlimited.";
+        let prefetch = args.optional("prefetch", whole(1..=MAX_COUNT).vary(&["1", "2"]), doc);
+        let doc = "Maximum number of queued events per subscriber. Default: unlimited.";
         let limit = args.optional(
             "limit",
-            whole(1..=MANY)
+            whole(1..=MAX_COUNT)
                 .vary(&["1", "3"])
                 .forfeits(&["every_subscriber_notified", "every_miss_told"]),
             doc,
         );
-        let doc =
-            "what becomes of one more: it is refused, or the subscriber never hears of the oldest";
+        let doc = "Behavior of a full queue: reject the new event, or drop the oldest one";
         let overflow = one_of([Overflow::Reject, Overflow::DropOldest]).or(Overflow::Reject);
         let overflow = args.field("overflow", overflow, doc);
         for (is_so, field) in [
@@ -100,9 +100,9 @@ impl Recipe for Topics {
             (limit.is_some(), "limit"),
         ] {
             if is_so && quality == AtMostOnce && !args.describing() {
-                let title = "nothing waits if each event is sent once";
-                let problem = Problem::error(Code::S106, args.place_of(field), title);
-                args.report(problem.label("leave this out, or choose another `quality`"));
+                let title = "nothing is queued with at-most-once delivery";
+                let problem = Diagnostic::error(Code::S106, args.place_of(field), title);
+                args.report(problem.label("remove this, or change `quality`"));
             }
         }
         Topics {
@@ -117,11 +117,11 @@ impl Recipe for Topics {
         }
     }
 
-    fn bears(&self, _: u32) -> Option<Resilience> {
-        Some(ALL_COME_BACK)
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
+        Some(ALL_RESTART)
     }
 
-    /// All but the broker do.
+    /// Returns whether `node` is a client. Every node except the broker is a client.
     fn takes_requests(&self, node: NodeId) -> bool {
         node != BROKER
     }
@@ -136,33 +136,33 @@ impl Recipe for Topics {
     fn layers(
         self,
         node: NodeId,
-    ) -> impl Protocol<Offers = Cluster, Needs = Link<Message, FairLoss>> {
+    ) -> impl Protocol<Offers = PubSubCluster, Needs = Link<Message, FairLoss>> {
         let Topics {
-            quality,
-            durable,
-            retry,
-            in_flight,
+            quality: qos,
+            durable: persistent_sessions,
+            retry: retry_interval,
+            in_flight: max_in_flight,
             receipts,
             prefetch,
-            limit,
+            limit: max_backlog,
             overflow,
         } = self;
         if node == BROKER {
             return Either::Right(Broker::new(BrokerSettings {
-                quality,
-                durable,
-                retry,
+                qos,
+                persistent_sessions,
+                retry_interval,
                 receipts,
                 prefetch,
-                limit,
+                max_backlog,
                 overflow,
             }));
         }
         Either::Left(Client::new(ClientSettings {
             broker: BROKER,
-            quality,
-            retry,
-            in_flight,
+            qos,
+            retry_interval,
+            max_in_flight,
         }))
     }
 }

@@ -1,29 +1,32 @@
-//! `UniformMajorityAck` and `UniformAllAck`: deliver what has been relayed by enough.
+//! `UniformMajorityAck` and `UniformAllAck`: uniform reliable broadcast that delivers a message once enough nodes have
+//! relayed it.
 
-use protocols::detector::{ExcludeOnTimeout, Heartbeat};
-use protocols::multicast::{AllAck, Basic, MajorityAck, Multicast, Stamped, Uniform};
+use protocols::detector::{ExcludeOnTimeout, HeartbeatMessage};
+use protocols::multicast::{AllAck, Basic, DataMessage, MajorityAck, Multicast, Uniform};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Link, Perfect};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 use super::crash_detection::{PROCESS_DETECTED, detect_every};
 use super::over::majority;
-use scenarios::format::{About, Beginning, Cost, Fields, Mark, Messages, Resilience};
-use scenarios::recipe::Recipe;
+use scenarios::format::{
+    FaultTolerance, Fields, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo, Template,
+};
+use scenarios::protocol_spec::ProtocolSpec;
 
-/// It has no parameters.
+/// The `UniformMajorityAck` protocol, which has no parameters.
 #[derive(Clone, Copy, Debug)]
 pub struct UniformMajorityAck;
 
-impl Recipe for UniformMajorityAck {
-    const ABOUT: About = About {
+impl ProtocolSpec for UniformMajorityAck {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "UniformMajorityAck",
-        what: "relay every first copy, deliver what a majority relayed",
-        messages: Messages::Exactly(&[Cost {
-            form: "",
+        description: "uniform reliable broadcast: deliver once a majority has relayed",
+        messages: MessageComplexity::Exact(&[MessageCost {
+            arguments: "",
             net: "n*(n-1)",
             with_self: "n*n",
             steps: "2",
@@ -33,37 +36,37 @@ impl Recipe for UniformMajorityAck {
         layers: &["MajorityAck", "Basic"],
     };
     type Port = Multicast<Text, Uniform>;
-    type Message = Stamped<Text>;
+    type Message = DataMessage<Text>;
     type Links = Perfect;
 
     fn read(_: &mut Fields<'_>) -> Self {
         UniformMajorityAck
     }
 
-    fn bears(&self, nodes: u32) -> Option<Resilience> {
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
         Some(majority(nodes))
     }
 
     fn layers(
         self,
         _: NodeId,
-    ) -> impl Protocol<Offers = Self::Port, Needs = Link<Stamped<Text>, Perfect>> {
+    ) -> impl Protocol<Offers = Self::Port, Needs = Link<DataMessage<Text>, Perfect>> {
         MajorityAck::new().over(Basic::new())
     }
 }
 
-/// Parameters of `UniformAllAck`, as scenarios write them.
+/// Parameters of `UniformAllAck`.
 #[derive(Clone, Copy, Debug)]
 pub struct UniformAllAck {
-    detect_every: Span,
+    detect_every: SimDuration,
 }
 
-impl Recipe for UniformAllAck {
-    const ABOUT: About = About {
+impl ProtocolSpec for UniformAllAck {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "UniformAllAck",
-        what: "relay every first copy, deliver what all who live relayed",
-        messages: Messages::Exactly(&[Cost {
-            form: "",
+        description: "uniform reliable broadcast: deliver once all correct nodes have relayed",
+        messages: MessageComplexity::Exact(&[MessageCost {
+            arguments: "",
             net: "n*(n-1)",
             with_self: "n*n",
             steps: "2",
@@ -72,10 +75,10 @@ impl Recipe for UniformAllAck {
         source: "CGR 3.4",
         layers: &["AllAck", "Basic", "ExcludeOnTimeout"],
     };
-    const MARKS: &'static [Mark] = &[PROCESS_DETECTED];
-    const BEGINNING: Beginning = Beginning::PATIENT;
+    const MARKS: &'static [MarkInfo] = &[PROCESS_DETECTED];
+    const TEMPLATE: Template = Template::LONG_DEADLINE;
     type Port = Multicast<Text, Uniform>;
-    type Message = Either<Stamped<Text>, Heartbeat>;
+    type Message = Either<DataMessage<Text>, HeartbeatMessage>;
     type Links = Perfect;
 
     fn read(args: &mut Fields<'_>) -> Self {
@@ -87,8 +90,10 @@ impl Recipe for UniformAllAck {
     fn layers(
         self,
         _: NodeId,
-    ) -> impl Protocol<Offers = Self::Port, Needs = Link<Either<Stamped<Text>, Heartbeat>, Perfect>>
-    {
+    ) -> impl Protocol<
+        Offers = Self::Port,
+        Needs = Link<Either<DataMessage<Text>, HeartbeatMessage>, Perfect>,
+    > {
         let detector = ExcludeOnTimeout::every(self.detect_every);
         AllAck::new().over(Basic::new().beside(detector))
     }

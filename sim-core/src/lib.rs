@@ -1,10 +1,10 @@
-//! The core of Stormglass: the protocol interface and the simulator.
+//! The core of Stormglass: the protocol API and the deterministic simulator.
 //!
-//! * [`kernel`]: how a protocol is written. Authors of protocols need nothing else.
-//! * [`sim`]: the engine that runs protocols in virtual time, deterministically.
-//! * [`trace`]: what happened, as data, text and JSON.
+//! * [`kernel`]: the API for writing protocols and property checkers.
+//! * [`sim`]: the engine that runs protocols deterministically in virtual time.
+//! * [`trace`]: recorded events, their analysis and their export formats.
 //!
-//! The kernel never imports the engine; nothing here knows a protocol.
+//! The kernel never imports the engine, and this crate does not depend on any specific protocol.
 
 #![forbid(unsafe_code)]
 

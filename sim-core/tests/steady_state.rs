@@ -1,4 +1,4 @@
-//! Where as many messages are in flight all the time, a run allocates nothing, however long it is.
+//! Checks that the simulator does not allocate in steady state, when the number of messages in flight is constant.
 
 use std::alloc::System;
 use std::fmt;
@@ -10,15 +10,15 @@ use sim_core::sim::{Setup, Sim};
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
 #[global_allocator]
-static COUNTING: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
+static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
 const NODES: u32 = 1_000;
 
-/// Sends a message when it boots, and forwards what it receives to a random process.
+/// A protocol that sends one message at boot and forwards each received message to a random node.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Forward;
 
-/// How often it was forwarded.
+/// The number of times that a message has been forwarded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Hops(u32);
 
@@ -46,29 +46,35 @@ impl Protocol for Forward {
     }
 }
 
-/// Allocations of a run of so many events: the fewest of some runs, as whoever runs the tests allocates now and then too.
+/// Returns the number of allocations in a run of `events` events. Takes the minimum of several runs, because the test
+/// runner also allocates occasionally.
 fn allocations(events: u64) -> usize {
-    (0..5).map(|_| counted(events)).min().unwrap_or_default()
+    (0..5)
+        .map(|_| count_allocations(events))
+        .min()
+        .unwrap_or_default()
 }
 
-/// Allocations of the whole process during a run.
-fn counted(events: u64) -> usize {
+/// Counts the allocations of the whole OS process during one run.
+fn count_allocations(events: u64) -> usize {
     let mut setup = Setup::new(NODES, 1);
-    let law = Delay::Exponential {
-        mean: Span::from_millis(5),
-        min: Span::ZERO,
+    let delay = Delay::Exponential {
+        mean: SimDuration::from_millis(5),
+        min: SimDuration::ZERO,
         max: None,
     };
-    setup.network.law.latency = law.sampler().expect("a law of delay");
-    setup.limits.events = events;
+    setup.network.default_channel.latency = delay
+        .sampler()
+        .expect("the delay distribution should be valid");
+    setup.limits.max_events = events;
     let mut sim = Sim::new(setup, |_| Forward);
-    let region = Region::new(COUNTING);
+    let region = Region::new(ALLOCATOR);
     assert_eq!(sim.run().events, events);
     let change = region.change();
     change.allocations + change.reallocations
 }
 
 #[test]
-fn a_longer_run_allocates_no_more() {
+fn allocations_do_not_grow_with_run_length() {
     assert_eq!(allocations(2_000_000), allocations(200_000));
 }

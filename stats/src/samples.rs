@@ -1,36 +1,36 @@
-//! The mean of samples and how sure one is of it; percentiles.
+//! Sample means with confidence intervals, and percentiles.
 
 use statrs::distribution::{ContinuousCDF, StudentsT};
 
 use crate::float;
 
-/// How sure the intervals are.
+/// The confidence level of all intervals.
 pub(crate) const CONFIDENCE: f64 = 0.95;
 
-/// So far from zero does Student's t lie with this confidence: 1.96 for many degrees of freedom and 95 %.
-/// Infinite without any degree of freedom.
+/// Returns the two-sided critical value of Student's t-distribution, which approaches 1.96 at 95% confidence. Returns
+/// infinity for zero degrees of freedom.
 #[must_use]
-pub fn quantile(degrees_of_freedom: usize, confidence: f64) -> f64 {
-    let Ok(law) = StudentsT::new(0.0, 1.0, float(degrees_of_freedom)) else {
+pub fn t_critical_value(degrees_of_freedom: usize, confidence: f64) -> f64 {
+    let Ok(distribution) = StudentsT::new(0.0, 1.0, float(degrees_of_freedom)) else {
         return f64::INFINITY;
     };
-    // The last digits hang on the logarithm of the host: nine are kept.
-    (law.inverse_cdf(f64::midpoint(1.0, confidence)) * 1e9).round() / 1e9
+    // Round to nine decimals, because the last digits depend on the platform's logarithm.
+    (distribution.inverse_cdf(f64::midpoint(1.0, confidence)) * 1e9).round() / 1e9
 }
 
-/// The mean of independent samples.
+/// The mean of independent samples, with its confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Mean {
-    /// The mean itself.
+    /// The sample mean.
     pub value: f64,
-    /// The standard deviation of the samples (with n - 1); `None` for a single one.
-    pub deviation: Option<f64>,
-    /// The 95 % confidence interval of the mean by Student's t; `None` for a single sample.
+    /// The sample standard deviation, with Bessel's correction. `None` for a single sample.
+    pub std_dev: Option<f64>,
+    /// The 95% confidence interval of the mean, based on Student's t-distribution. `None` for a single sample.
     pub interval: Option<(f64, f64)>,
 }
 
 impl Mean {
-    /// The mean of samples; `None` without any.
+    /// Computes the mean, or returns `None` if there are no samples.
     #[must_use]
     pub fn of(samples: &[f64]) -> Option<Mean> {
         if samples.is_empty() {
@@ -42,36 +42,36 @@ impl Mean {
         if samples.len() == 1 {
             return Some(Mean {
                 value,
-                deviation: None,
+                std_dev: None,
                 interval: None,
             });
         }
-        let deviation = (squares / (count - 1.0)).sqrt();
-        let around = if squares == 0.0 {
+        let std_dev = (squares / (count - 1.0)).sqrt();
+        let margin = if squares == 0.0 {
             0.0
         } else {
-            deviation / count.sqrt() * quantile(samples.len() - 1, CONFIDENCE)
+            std_dev / count.sqrt() * t_critical_value(samples.len() - 1, CONFIDENCE)
         };
         Some(Mean {
             value,
-            deviation: Some(deviation),
-            interval: Some((value - around, value + around)),
+            std_dev: Some(std_dev),
+            interval: Some((value - margin, value + margin)),
         })
     }
 
-    /// Both ends of the interval; the mean itself where there is none.
+    /// Returns the bounds of the confidence interval. Both equal the mean if there is no interval.
     #[must_use]
-    pub fn ends(&self) -> (f64, f64) {
+    pub fn bounds(&self) -> (f64, f64) {
         self.interval.unwrap_or((self.value, self.value))
     }
 }
 
-/// A percentile by nearest rank: the smallest sample that `thousandths` of all do not exceed. `None` without samples.
+/// Returns a nearest-rank percentile, or `None` if there are no samples. A `permille` of 990 gives the p99.
 #[must_use]
-pub fn percentile(samples: &[f64], thousandths: u16) -> Option<f64> {
+pub fn percentile(samples: &[f64], permille: u16) -> Option<f64> {
     let mut sorted = samples.to_vec();
     sorted.sort_by(f64::total_cmp);
-    let rank = (sorted.len() * usize::from(thousandths)).div_ceil(1000);
+    let rank = (sorted.len() * usize::from(permille)).div_ceil(1000);
     sorted.get(rank.max(1) - 1).copied()
 }
 
@@ -79,9 +79,9 @@ pub fn percentile(samples: &[f64], thousandths: u16) -> Option<f64> {
 mod tests {
     use super::*;
 
-    /// The table that every textbook prints.
+    /// Compares with a standard table of critical values.
     #[test]
-    fn quantiles_are_those_of_the_table() {
+    fn critical_values_match_the_t_table() {
         let table = [
             (1, 12.706),
             (2, 4.303),
@@ -89,37 +89,36 @@ mod tests {
             (19, 2.093),
             (100, 1.984),
         ];
-        for (freedom, expected) in table {
+        for (degrees_of_freedom, expected) in table {
             assert!(
-                (quantile(freedom, 0.95) - expected).abs() < 5e-4,
-                "{freedom}"
+                (t_critical_value(degrees_of_freedom, 0.95) - expected).abs() < 5e-4,
+                "{degrees_of_freedom}"
             );
         }
-        assert!((quantile(10, 0.99) - 3.169).abs() < 5e-4);
+        assert!((t_critical_value(10, 0.99) - 3.169).abs() < 5e-4);
     }
 
-    /// By hand: mean 3, variance 2.5, standard error √0.5, t₄ = 2.776.
+    /// Computed by hand: mean 3, variance 2.5, standard error √0.5, t₄ = 2.776.
     #[test]
-    fn the_interval_is_the_mean_and_t_standard_errors() {
+    fn confidence_interval_matches_hand_calculation() {
         let mean = Mean::of(&[1.0, 2.0, 3.0, 4.0, 5.0]).expect("five samples");
         assert_eq!(mean.value, 3.0);
-        assert_eq!(mean.deviation, Some(2.5_f64.sqrt()));
-        let (low, high) = mean.ends();
+        assert_eq!(mean.std_dev, Some(2.5_f64.sqrt()));
+        let (low, high) = mean.bounds();
         assert!(
             (low - 1.0367).abs() < 1e-3 && (high - 4.9633).abs() < 1e-3,
             "{low} {high}"
         );
         let single = Mean::of(&[7.0]).expect("one sample");
-        assert_eq!((single.interval, single.ends()), (None, (7.0, 7.0)));
+        assert_eq!((single.interval, single.bounds()), (None, (7.0, 7.0)));
         assert_eq!(Mean::of(&[]), None);
     }
 
     #[test]
-    fn percentiles_are_by_nearest_rank() {
+    fn percentiles_use_nearest_rank() {
         let numbers: Vec<f64> = (1..=20).rev().map(f64::from).collect();
-        for (thousandths, expected) in [(50, 1.0), (51, 2.0), (500, 10.0), (990, 20.0), (950, 19.0)]
-        {
-            assert_eq!(percentile(&numbers, thousandths), Some(expected));
+        for (permille, expected) in [(50, 1.0), (51, 2.0), (500, 10.0), (990, 20.0), (950, 19.0)] {
+            assert_eq!(percentile(&numbers, permille), Some(expected));
         }
         assert_eq!(percentile(&[], 0), None);
     }

@@ -1,13 +1,13 @@
-//! What an adversary can do to protocols that trust their processes.
+//! Byzantine attacks on protocols that assume only crash faults.
 
-use protocols::byzantine::{Behaviour, Byzantine};
-use protocols::link::Assumed;
+use protocols::byzantine::{Byzantine, ByzantineBehavior};
+use protocols::link::AssumedLink;
 use protocols::multicast::property::checker;
-use protocols::multicast::{Basic, Cast, Eager, Multicast, Originator, Relaying, Reliable};
+use protocols::multicast::{Basic, Broadcast, Eager, Multicast, Originator, Relaying, Reliable};
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::Finding;
+use sim_core::kernel::property::CheckResult;
 use sim_core::kernel::text::Text;
-use sim_core::sim::{Outcome, Setup, Sim};
+use sim_core::sim::{Setup, Sim, SimOutcome};
 
 use crate::mutants::Warned;
 
@@ -22,7 +22,7 @@ const NAMES: [&str; 6] = [
     "consistency",
 ];
 
-/// Stands over a process in whose adversary's behaviours all are in force as soon as it is asked for something.
+/// A layer that activates all Byzantine behaviors of the process below it when a request arrives.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Turned;
 
@@ -49,54 +49,61 @@ fn eager() -> Eager<Text> {
     Eager::new(Originator::AtOnce, Relaying::On)
 }
 
-/// Runs four processes of which node 0 casts once; the names of the properties that are violated, if they know that
-/// node 0 may be Byzantine, and what the run came to.
-fn run<P: Node<Offers = Port>>(program: impl Fn(NodeId) -> P) -> (Vec<&'static str>, Outcome) {
+/// Runs four processes, of which node 0 broadcasts once. Returns the violated properties and the outcome. The checkers
+/// know that node 0 may be Byzantine.
+fn run<P: Node<Offers = Port>>(program: impl Fn(NodeId) -> P) -> (Vec<&'static str>, SimOutcome) {
     let mut sim = Sim::new(Setup::new(4, 1), program);
-    sim.request(Span::from_millis(1), NodeId(0), Cast("yes".into()));
+    sim.request(
+        SimDuration::from_millis(1),
+        NodeId(0),
+        Broadcast("yes".into()),
+    );
     for name in NAMES {
         let property = checker::<Text, Reliable>(name, 4).expect("it is a property of the port");
         let failed = Some(NodeId(0));
-        sim.watch(Box::new(Warned { failed, property }), Span::from_secs(1));
+        sim.watch(
+            Box::new(Warned { failed, property }),
+            SimDuration::from_secs(1),
+        );
     }
     let outcome = sim.run();
     let verdicts = NAMES.into_iter().zip(&outcome.verdicts);
     let violated = verdicts
-        .filter(|(_, verdict)| matches!(verdict.finding, Finding::Violated(_)))
+        .filter(|(_, verdict)| matches!(verdict.result, CheckResult::Violated(_)))
         .map(|(name, _)| name)
         .collect();
     (violated, outcome)
 }
 
-fn attacked(behaviours: &[Behaviour]) -> (Vec<&'static str>, Outcome) {
+fn attacked(behaviours: &[ByzantineBehavior]) -> (Vec<&'static str>, SimOutcome) {
     run(|node| {
         let honest = eager().over(Basic::new());
         let process = match node {
             NodeId(0) => Byzantine::new(honest, behaviours.to_vec()),
             _ => Byzantine::honest(honest),
         };
-        Turned.over(process).over(Assumed::<_, Perfect>::new())
+        Turned.over(process).over(AssumedLink::<_, Perfect>::new())
     })
 }
 
-/// The wrapper around an honest process changes nothing at all.
+/// The Byzantine wrapper has no effect on an honest process.
 #[test]
-fn an_honest_process_runs_as_if_nobody_stood_under_it() {
+fn wrapper_does_not_affect_honest_process() {
     let (violated, wrapped) = attacked(&[]);
     let (_, plain) = run(|_| {
         let honest = eager().over(Basic::new());
-        Turned.over(honest).over(Assumed::<_, Perfect>::new())
+        Turned.over(honest).over(AssumedLink::<_, Perfect>::new())
     });
     assert_eq!(violated, [""; 0]);
     assert_eq!(wrapped.fingerprint, plain.fingerprint);
     assert_eq!(wrapped.counters, plain.counters);
 }
 
-/// A broadcast of the crash model knows one message by its name, and a liar gives two messages
-/// one name. No property that speaks of what a Byzantine process did is to be broken by that.
+/// A crash-tolerant broadcast identifies messages by ID, and an equivocating sender gives two messages the same ID.
+/// Properties that exempt Byzantine processes must still hold.
 #[test]
-fn an_equivocating_caster_breaks_consistency_and_agreement_in_the_crash_model() {
-    let lie = Behaviour::Equivocate {
+fn equivocation_violates_consistency_and_agreement_in_crash_model() {
+    let lie = ByzantineBehavior::Equivocate {
         kinds: vec!["Data".into()],
         values: Some(["yes".into(), "no".into()]),
         to: vec![],
@@ -106,14 +113,14 @@ fn an_equivocating_caster_breaks_consistency_and_agreement_in_the_crash_model() 
     assert_eq!(outcome.marks["byzantine_equivocated"].count, 1);
 }
 
-/// Eager broadcast is safe from what a single process keeps to itself or says too often: others relay, and names are known.
+/// Eager broadcast tolerates omissions and flooding by one process, because the others relay and deduplicate messages.
 #[test]
 fn silence_and_floods_do_not_break_eager_broadcast() {
-    let silent = Behaviour::Silent {
+    let silent = ByzantineBehavior::Silent {
         kinds: vec![],
         to: vec![NodeId(2), NodeId(3)],
     };
-    let flood = Behaviour::Flood {
+    let flood = ByzantineBehavior::Flood {
         kinds: vec![],
         copies: 3,
     };
@@ -121,7 +128,7 @@ fn silence_and_floods_do_not_break_eager_broadcast() {
         let mark = behaviour.mark();
         let (violated, outcome) = attacked(&[behaviour]);
         assert_eq!(violated, [""; 0], "{mark}");
-        // The three others relay once each, to three.
+        // The three other nodes each relay once, to three peers.
         assert_eq!(outcome.counters.messages, copies + 9, "{mark}");
         assert_eq!(outcome.marks[mark].count, 1);
     }

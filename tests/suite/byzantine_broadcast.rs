@@ -1,35 +1,35 @@
-//! Broadcasts against traitors: kept with N > 3f, and broken when that alone is given up.
+//! Byzantine broadcasts: their properties hold with N > 3f and can be violated without that bound.
 
-use protocols::byzantine::{Behaviour, Byzantine};
-use protocols::link::Assumed;
+use protocols::byzantine::{Byzantine, ByzantineBehavior};
+use protocols::link::AssumedLink;
 use protocols::multicast::property::{Promises, checker};
 use protocols::multicast::{
-    Amplification, AuthenticatedEcho, ByzantineReliable, Cast, Deliver, DoubleEcho, Multicast,
+    Amplification, AuthenticatedEcho, Broadcast, ByzantineReliable, Deliver, DoubleEcho, Multicast,
     Quorums, SignedEcho,
 };
-use protocols::signature::{Scheme, Signatures};
+use protocols::signature::{SignatureKeys, SignatureScheme};
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::Finding;
+use sim_core::kernel::property::CheckResult;
 use sim_core::kernel::random::Delay;
 use sim_core::kernel::text::Text;
-use sim_core::sim::{Action, Fault, Lasting, Outcome, Setup, Sim, Trigger};
+use sim_core::sim::{Action, Fault, FaultDuration, Setup, Sim, SimOutcome, Trigger};
 
-/// Over how many seeds a truth is shown.
+/// Seeds that each test runs.
 const SEEDS: std::ops::Range<u64> = 0..200;
 
-/// A cluster of which some processes are in the hands of one adversary. Node 0 casts "yes".
+/// A cluster in which one adversary controls some processes. Node 0 broadcasts "yes".
 #[derive(Clone, Copy)]
 struct Cluster<'a> {
     nodes: u32,
     traitors: &'a [u32],
-    behaviour: &'a Behaviour,
+    behaviour: &'a ByzantineBehavior,
 }
 
-/// What a run came to.
+/// The result of a run.
 struct Shown {
-    /// The names of the promises of the port that were broken.
+    /// Names of the violated properties.
     broken: Vec<&'static str>,
-    outcome: Outcome,
+    outcome: SimOutcome,
 }
 
 impl Cluster<'_> {
@@ -37,58 +37,62 @@ impl Cluster<'_> {
     where
         G: Promises,
         M: Payload,
-        P: Protocol<Offers = Multicast<Text, G>, Needs = Link<M, Authentic>>,
+        P: Protocol<Offers = Multicast<Text, G>, Needs = Link<M, Authenticated>>,
     {
         let mut setup = Setup::new(self.nodes, seed);
         let delay = Delay::Uniform {
-            min: Span::from_millis(1),
-            max: Span::from_millis(20),
+            min: SimDuration::from_millis(1),
+            max: SimDuration::from_millis(20),
         };
-        setup.network.law.latency = delay.sampler().expect("a law of delay");
+        setup.network.default_channel.latency = delay.sampler().expect("a law of delay");
         let turns = (0..).zip(self.traitors).map(|(number, node)| Fault {
             number,
             trigger: Trigger::Start,
-            action: Action::Turn {
+            action: Action::Byzantine {
                 node: NodeId(*node),
-                behaviour: 0,
+                behavior: 0,
             },
-            lasting: Lasting::Forever,
+            duration: FaultDuration::Forever,
         });
         setup.faults.extend(turns);
-        setup.counted = u32::try_from(self.traitors.len()).expect("few");
+        setup.counted_faults = u32::try_from(self.traitors.len()).expect("few");
         let mut sim = Sim::new(setup, |node: NodeId| {
             let own = match self.traitors.contains(&node.0) {
                 true => vec![self.behaviour.clone()],
                 false => vec![],
             };
-            Byzantine::new(protocol(), own).over(Assumed::<_, Authentic>::new())
+            Byzantine::new(protocol(), own).over(AssumedLink::<_, Authenticated>::new())
         });
-        sim.request(Span::from_millis(1), NodeId(0), Cast("yes".into()));
+        sim.request(
+            SimDuration::from_millis(1),
+            NodeId(0),
+            Broadcast("yes".into()),
+        );
         for about in G::PROMISED {
             let property = checker::<Text, G>(about.name, self.nodes).expect("it is promised");
-            sim.watch(property, Span::from_secs(1));
+            sim.watch(property, SimDuration::from_secs(1));
         }
         let outcome = sim.run();
         let verdicts = G::PROMISED.iter().zip(&outcome.verdicts);
         let broken = verdicts
-            .filter(|(_, verdict)| matches!(verdict.finding, Finding::Violated(_)))
+            .filter(|(_, verdict)| matches!(verdict.result, CheckResult::Violated(_)))
             .map(|(about, _)| about.name)
             .collect();
         Shown { broken, outcome }
     }
 }
 
-/// Tells these nodes "no" where the others are told "yes"; without any, the second half.
-fn equivocate(to: &[u32]) -> Behaviour {
-    Behaviour::Equivocate {
+/// Sends "no" to the nodes in `to` and "yes" to the others. An empty list selects the second half of the nodes.
+fn equivocate(to: &[u32]) -> ByzantineBehavior {
+    ByzantineBehavior::Equivocate {
         kinds: vec![],
         values: Some(["yes".into(), "no".into()]),
         to: to.iter().copied().map(NodeId).collect(),
     }
 }
 
-fn silent(to: &[u32]) -> Behaviour {
-    Behaviour::Silent {
+fn silent(to: &[u32]) -> ByzantineBehavior {
+    ByzantineBehavior::Silent {
         kinds: vec![],
         to: to.iter().copied().map(NodeId).collect(),
     }
@@ -98,14 +102,14 @@ fn bracha(f: u32, quorum: Option<u32>) -> DoubleEcho<Text> {
     DoubleEcho::new(Quorums::new(Some(f), quorum), Amplification::On)
 }
 
-fn signed(f: u32, scheme: Scheme) -> SignedEcho<Text> {
-    let signatures = Signatures::dealt(scheme, [1; 32]);
+fn signed(f: u32, scheme: SignatureScheme) -> SignedEcho<Text> {
+    let signatures = SignatureKeys::from_dealer_secret(scheme, [1; 32]);
     SignedEcho::new(Quorums::new(Some(f), None), signatures)
 }
 
-/// Consistency, and with Bracha totality, whatever the delays: one liar among four, two among seven.
+/// Consistency (and totality, for Bracha) holds for any delays with one Byzantine node among four, or two among seven.
 #[test]
-fn fewer_traitors_than_a_third_divide_nobody() {
+fn consistency_holds_with_fewer_than_a_third_byzantine() {
     let behaviours = [
         equivocate(&[]),
         equivocate(&[1]),
@@ -127,7 +131,7 @@ fn fewer_traitors_than_a_third_divide_nobody() {
                 let runs = [
                     cluster.run(seed, || bracha(f, None)),
                     cluster.run(seed, echo),
-                    cluster.run(seed, || signed(f, Scheme::Symbolic)),
+                    cluster.run(seed, || signed(f, SignatureScheme::Symbolic)),
                 ];
                 for run in &runs {
                     assert_eq!(run.broken, [""; 0], "{case}");
@@ -146,7 +150,7 @@ fn fewer_traitors_than_a_third_divide_nobody() {
     );
 }
 
-/// How many of the seeds break consistency, and that nothing else is ever broken.
+/// Returns the number of seeds that violate consistency, and asserts that no other property is violated.
 fn share(nodes: u32, f: u32, quorum: Option<u32>, traitors: &[u32], to: &[u32]) -> usize {
     let cluster = Cluster {
         nodes,
@@ -164,23 +168,23 @@ fn share(nodes: u32, f: u32, quorum: Option<u32>, traitors: &[u32], to: &[u32]) 
     SEEDS.filter(breaks).count()
 }
 
-/// With quorums of N−f where N = 3f, one traitor can be in two quorums that have nobody else in common.
+/// With N = 3f, two quorums of size N−f can intersect in only a Byzantine node.
 #[test]
-fn lowered_quorums_let_an_equivocating_caster_break_consistency() {
+fn small_quorums_let_equivocation_violate_consistency() {
     let [three, six] = [
         share(3, 1, Some(2), &[0], &[]),
         share(6, 2, Some(4), &[0, 5], &[3, 4]),
     ];
     assert!(three >= 100, "{three} of 200 seeds among three");
     assert!(six >= 100, "{six} of 200 seeds among six");
-    // The same attacks, one node more.
+    // The same attacks fail with one more node.
     assert_eq!(share(4, 1, None, &[0], &[]), 0);
     assert_eq!(share(7, 2, None, &[0, 5], &[3, 4]), 0);
 }
 
-/// Quorums as published keep N = 3f safe, but a silent traitor keeps everybody waiting.
+/// The published quorum sizes are safe with N = 3f, but a silent Byzantine node blocks progress.
 #[test]
-fn among_three_a_silent_one_stops_everybody() {
+fn one_silent_node_of_three_blocks_progress() {
     let behaviour = &silent(&[]);
     for (nodes, broken, deliveries) in [(3, &["validity"][..], 0), (4, &[], 3)] {
         let cluster = Cluster {
@@ -193,10 +197,10 @@ fn among_three_a_silent_one_stops_everybody() {
             let runs = [
                 cluster.run(seed, || bracha(1, None)),
                 cluster.run(seed, echo),
-                cluster.run(seed, || signed(1, Scheme::Symbolic)),
+                cluster.run(seed, || signed(1, SignatureScheme::Symbolic)),
             ];
             for run in runs {
-                // The traitor listens, hears itself, and may deliver too.
+                // The Byzantine node still receives messages, including its own, so it may deliver too.
                 let delivered = run.outcome.counters.indications;
                 assert!((deliveries..=deliveries + 1).contains(&delivered), "{seed}");
                 assert_eq!(run.broken, broken, "among {nodes}, seed {seed}");
@@ -205,7 +209,7 @@ fn among_three_a_silent_one_stops_everybody() {
     }
 }
 
-/// The mutant of totality: who is left out hears that others are ready, and does not join them.
+/// Totality mutant: an excluded node receives READY messages but does not amplify them.
 #[test]
 fn without_amplification_exactly_totality_is_broken() {
     let cluster = Cluster {
@@ -226,7 +230,7 @@ fn without_amplification_exactly_totality_is_broken() {
     }
 }
 
-/// Stands over a broadcast, and with the first delivery also delivers what node 3 never cast.
+/// A layer that adds to its first delivery a message that node 3 never broadcast.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Invents {
     done: bool,
@@ -257,7 +261,7 @@ impl Protocol for Invents {
     }
 }
 
-/// The mutant of integrity. In the name of a traitor one may deliver what one likes, as long as it is the same.
+/// Integrity mutant. Nodes may deliver any payload from a Byzantine sender, provided that all deliver the same one.
 #[test]
 fn inventing_a_message_breaks_exactly_integrity() {
     // There is no node 9, so a Byzantine node that ignores only that node behaves correctly.
@@ -277,9 +281,9 @@ fn inventing_a_message_breaks_exactly_integrity() {
     }
 }
 
-/// The costs of the literature, failure-free: net, with the copies to oneself, steps.
+/// Failure-free costs match the literature: network messages, messages including self-sends, and communication steps.
 #[test]
-fn a_cast_costs_what_the_table_says() {
+fn broadcast_cost_matches_literature() {
     let count = |shown: Shown| {
         let counters = shown.outcome.counters;
         (counters.messages, counters.messages_with_self)
@@ -298,13 +302,13 @@ fn a_cast_costs_what_the_table_says() {
             assert_eq!(count(run), (echo_net, n * n + n), "{seed}");
             let run = cluster.run(seed, || bracha(f, None));
             assert_eq!(count(run), (bracha_net, 2 * n * n + n), "{seed}");
-            let run = cluster.run(seed, || signed(f, Scheme::Symbolic));
+            let run = cluster.run(seed, || signed(f, SignatureScheme::Symbolic));
             assert_eq!(count(run), (3 * (n - 1), 3 * n), "{seed}");
         }
     }
 }
 
-/// A symbolic signature stands for a real one: everything but the bytes is the same.
+/// Symbolic and real signatures give the same run, except for byte counts.
 #[test]
 fn real_signatures_change_nothing_but_the_bytes() {
     let cluster = Cluster {
@@ -313,14 +317,15 @@ fn real_signatures_change_nothing_but_the_bytes() {
         behaviour: &equivocate(&[3]),
     };
     for seed in 0..5 {
-        let [symbolic, real] = [Scheme::Symbolic, Scheme::Ed25519]
+        let [symbolic, real] = [SignatureScheme::Symbolic, SignatureScheme::Ed25519]
             .map(|scheme| cluster.run(seed, || signed(1, scheme)));
         assert_eq!(symbolic.broken, [""; 0]);
         assert_eq!(real.broken, [""; 0]);
         let (one, other) = (symbolic.outcome, real.outcome);
         assert_eq!(one.counters.messages, other.counters.messages);
         assert_eq!(one.counters.indications, other.counters.indications);
-        // That of node 3, which signed "no"; and by node 3 those for "yes", which come to it with "no".
+        // Invalid are the signature of node 3, which signed "no", and, at node 3, the signatures for "yes" that arrive
+        // with "no".
         assert_eq!(one.marks["signature_refused"].count, 2);
         assert_eq!(other.marks["signature_refused"].count, 2);
     }

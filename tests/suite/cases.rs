@@ -1,4 +1,4 @@
-//! Small scenarios with a verdict that anybody can work out by hand. Each says in its first line what it is about.
+//! Small scenarios whose verdicts can be derived by hand. The first line of each describes the case.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use scenarios::testing::runs;
 use shipped::shipped;
 
 #[test]
-fn small_cases_have_the_verdict_that_is_right() {
+fn small_cases_have_expected_verdicts() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("cases");
     let all = runs(shipped(), folder);
     assert!(all.len() >= 12, "{} runs", all.len());
@@ -18,9 +18,9 @@ fn an_exemption_is_reported_only_if_the_verdict_depends_on_it() {
         let all = runs(shipped(), Path::new(env!("CARGO_MANIFEST_DIR")).join(path));
         all[0]
             .run()
-            .findings
+            .assertions
             .iter()
-            .map(|it| it.said.clone())
+            .map(|it| it.detail.clone())
             .collect()
     };
     assert_eq!(

@@ -1,32 +1,32 @@
-//! The search finds planted bugs, and shrinks them nearly as far as a person can.
+//! The search finds planted bugs and shrinks the failures to nearly the size of hand-minimized ones.
 
 use std::ops::ControlFlow;
 
 use scenarios::format::{FaultFamily, Scenario, Sources};
-use scenarios::search::{Chaos, Failure, Hunt, Runs, Surroundings, shrink};
+use scenarios::search::{Chaos, Failure, ScenarioLoader, Search, SearchSeeds, shrink};
 use shipped::shipped;
 
 use crate::golden::library;
 use crate::library::with_seed;
 use crate::search::{on, surroundings};
 
-/// The first of so many runs that fails, and how.
+/// Returns the first failing run within the run limit, and its failure.
 fn first_failure(
-    surroundings: Surroundings<'_>,
+    loader: ScenarioLoader<'_>,
     scenario: &Scenario,
     families: &[FaultFamily],
     runs: u64,
     applies: fn(&Failure) -> bool,
 ) -> Option<(Scenario, Failure)> {
     let chaos = Chaos::of(scenario, families, None);
-    let hunt = Hunt {
-        surroundings,
+    let hunt = Search {
+        loader,
         scenario,
         chaos: Some(&chaos),
-        asked: &[],
+        requested: &[],
     };
     let mut found = None;
-    let senseless = hunt.hunt(Runs::all(1, runs), 2, &on, &mut |tried| {
+    let senseless = hunt.run(SearchSeeds::all(1, runs), 2, &on, &mut |tried| {
         found = tried
             .failures
             .into_iter()
@@ -42,7 +42,7 @@ fn first_failure(
     found.map(|(seed, failure)| (hunt.scenario(seed).expect("it has run"), failure))
 }
 
-/// How many messages are left of the first failure of a variant of `mistakes`.
+/// Returns the number of messages left after shrinking the first failure of a variant of `mistakes`.
 fn left_of(mistake: &str) -> u64 {
     let sources = Sources::new();
     let surroundings = surroundings(&sources, shipped().entries());
@@ -50,7 +50,7 @@ fn left_of(mistake: &str) -> u64 {
     let families = FaultFamily::ALL.map(|(_, family)| family);
     // This bug usually shows first as a skipped entry, but the hand-written scenario has another symptom.
     let applies: fn(&Failure) -> bool = match mistake {
-        "compacts-uncommitted" => |failure| failure.promise != "log_agreement",
+        "compacts-uncommitted" => |failure| failure.property != "log_agreement",
         _ => |_| true,
     };
     let (failed, failure) =
@@ -58,7 +58,7 @@ fn left_of(mistake: &str) -> u64 {
     shrink(surroundings, &failed, &failure, 10_000, &on).deliveries
 }
 
-/// At most a quarter more messages are left of each mistake than its variant of `fewest-messages` has.
+/// Asserts that each shrunk failure has at most 25% more messages than its variant of `fewest-messages`.
 fn are_nearly_as_short(pairs: &[(&str, &str)]) {
     for (mistake, by_hand) in pairs {
         let by_hand = with_seed(
@@ -76,7 +76,7 @@ fn are_nearly_as_short(pairs: &[(&str, &str)]) {
 }
 
 #[test]
-fn common_mistakes_are_made_nearly_as_small_as_by_hand() {
+fn common_bugs_shrink_to_near_minimal_size() {
     are_nearly_as_short(&[
         ("before-elected", "not-elected"),
         ("commonest", "commonest"),
@@ -99,6 +99,6 @@ fn rare_mistakes_are_made_nearly_as_small_as_by_hand() {
         ("compacts-uncommitted", "compacted"),
         ("vote-in-memory", "memory"),
     ]);
-    // More than a thousand messages arrive in the run that fails, and each depends on those before it.
+    // The failing run delivers more than a thousand messages, and each depends on the earlier ones.
     assert!(left_of("reads-at-once") <= 30);
 }

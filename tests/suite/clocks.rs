@@ -1,19 +1,19 @@
-//! Clocks: which of them say what about causality, and mutants for the properties of stamps.
+//! Logical and physical clocks: their relation to causality, and mutants for the timestamp properties.
 
 use proptest::prelude::{Strategy, any, prop_assert, prop_assert_eq, proptest};
 use protocols::clock::property::{askable, checker};
 use protocols::clock::{
-    AnyClock, Clock, ClockKind, Hybrid, HybridTime, Lamport, LamportTime, Stamping, Timestamp,
-    Vector, VectorTime,
+    AnyClock, Clock, ClockKind, HybridClock, HybridTime, LamportClock, LamportTime, Timestamp,
+    Timestamping, VectorClock, VectorTime,
 };
-use protocols::link::Assumed;
-use protocols::multicast::{Basic, BestEffort, Cast};
+use protocols::link::AssumedLink;
+use protocols::multicast::{Basic, BestEffort, Broadcast};
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::Finding;
+use sim_core::kernel::property::CheckResult;
 use sim_core::kernel::random::Delay;
-use sim_core::sim::{Action, Fault, Lasting, Setup, Sim, Trigger};
+use sim_core::sim::{Action, Fault, FaultDuration, Setup, Sim, Trigger};
 
-/// A clock that hears nothing: it counts its own events.
+/// A clock that ignores received timestamps and counts only local events.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Deaf<C>(C);
 
@@ -28,15 +28,15 @@ impl<C: Clock> Clock for Deaf<C> {
         self.0.tick(me, wall)
     }
 
-    fn accepts(&self, heard: &C::Time, nodes: u32) -> bool {
-        self.0.accepts(heard, nodes)
+    fn is_valid_timestamp(&self, heard: &C::Time, nodes: u32) -> bool {
+        self.0.is_valid_timestamp(heard, nodes)
     }
 }
 
-/// A vector clock that counts receipts alone: one's own casts leave it as it is.
+/// A vector clock that counts only receive events, not its own broadcasts.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Idle {
-    vector: Vector,
+    vector: VectorClock,
     last: VectorTime,
 }
 
@@ -57,37 +57,37 @@ impl Clock for Idle {
         self.last.clone()
     }
 
-    fn accepts(&self, heard: &VectorTime, nodes: u32) -> bool {
-        self.vector.accepts(heard, nodes)
+    fn is_valid_timestamp(&self, heard: &VectorTime, nodes: u32) -> bool {
+        self.vector.is_valid_timestamp(heard, nodes)
     }
 }
 
-/// The names of the properties that a run with these clocks violates: a question, answers that cross each other, and one
-/// that has heard them. The wall clock of node 1 is behind by so much.
-fn violated<C: Clock>(clock: C, behind: Span) -> Vec<&'static str> {
+/// Returns the properties that a run with these clocks violates. The run has a question, concurrent replies, and a
+/// message that follows them. The wall clock of node 1 lags by the given offset.
+fn violated<C: Clock>(clock: C, behind: SimDuration) -> Vec<&'static str> {
     let mut setup = Setup::new(3, 1);
-    setup.counted = 1;
-    let delay = Delay::Fixed(Span::from_millis(10));
-    setup.network.law.latency = delay.sampler().expect("a law");
-    if behind > Span::ZERO {
+    setup.counted_faults = 1;
+    let delay = Delay::Fixed(SimDuration::from_millis(10));
+    setup.network.default_channel.latency = delay.sampler().expect("a law");
+    if behind > SimDuration::ZERO {
         let by = -i64::try_from(behind.as_nanos()).expect("a short time");
         let node = NodeId(1);
         setup.faults.push(Fault {
             number: 0,
             trigger: Trigger::Start,
-            action: Action::Skew { node, by },
-            lasting: Lasting::Forever,
+            action: Action::ClockSkew { node, by },
+            duration: FaultDuration::Forever,
         });
     }
     let mut sim = Sim::new(setup, |_| {
-        Stamping::new(clock.clone())
+        Timestamping::new(clock.clone())
             .over(Basic::<_, Perfect>::new())
-            .over(Assumed::new())
+            .over(AssumedLink::new())
     });
     for (at, node, what) in [(100, 0, 1), (200, 1, 2), (200, 2, 3), (300, 0, 4)] {
-        sim.request(Span::from_millis(at), NodeId(node), Cast(what));
+        sim.request(SimDuration::from_millis(at), NodeId(node), Broadcast(what));
     }
-    // The answers cross each other: one order for all is what a plain multicast does not have.
+    // The replies are concurrent, and a plain multicast has no total order.
     let names = || {
         let all = askable::<BestEffort>().map(|about| about.name);
         all.filter(|name| *name != "total_order")
@@ -96,58 +96,61 @@ fn violated<C: Clock>(clock: C, behind: Span) -> Vec<&'static str> {
         let property = checker::<u8, C::Time, BestEffort>(name, 3);
         sim.watch(
             property.expect("a property of the port"),
-            Span::from_secs(1),
+            SimDuration::from_secs(1),
         );
     }
     let verdicts = sim.run().verdicts;
     let violated = names()
         .zip(verdicts)
-        .filter(|(_, verdict)| matches!(verdict.finding, Finding::Violated(_)));
+        .filter(|(_, verdict)| matches!(verdict.result, CheckResult::Violated(_)));
     violated.map(|(name, _)| name).collect()
 }
 
-const RIGHT: Span = Span::ZERO;
-const LATE: Span = Span::from_millis(150);
+const RIGHT: SimDuration = SimDuration::ZERO;
+const LATE: SimDuration = SimDuration::from_millis(150);
 const CHARACTERIZES: &str = "characterizes_causality";
 const CONSISTENT: &str = "consistent_with_causality";
 
 #[test]
-fn vectors_characterize_causality_and_numbers_are_consistent_with_it() {
+fn vector_clocks_characterize_causality_and_scalar_clocks_respect_it() {
     for behind in [RIGHT, LATE] {
         let of = |kind| violated(AnyClock::new(kind), behind);
         assert_eq!(of(ClockKind::Vector), [""; 0]);
         assert_eq!(of(ClockKind::Matrix), [""; 0]);
-        // Each of these is the mutant of the converse: all else holds.
+        // Each of these clocks violates only the converse of the clock condition.
         assert_eq!(of(ClockKind::Lamport), [CHARACTERIZES]);
         assert_eq!(of(ClockKind::Hybrid), [CHARACTERIZES]);
     }
-    // By a wall clock that is behind by more than a message takes, the answer came before the question.
+    // If a wall clock lags by more than the message delay, the reply has an earlier timestamp than the question.
     let wall = |behind| violated(AnyClock::new(ClockKind::Wall), behind);
-    assert_eq!(wall(Span::from_millis(9)), [CHARACTERIZES]);
-    assert_eq!(wall(Span::from_millis(11)), [CONSISTENT, CHARACTERIZES]);
+    assert_eq!(wall(SimDuration::from_millis(9)), [CHARACTERIZES]);
+    assert_eq!(
+        wall(SimDuration::from_millis(11)),
+        [CONSISTENT, CHARACTERIZES]
+    );
     assert_eq!(wall(LATE), [CONSISTENT, CHARACTERIZES]);
 }
 
-/// Whoever breaks the clock condition breaks its converse too: that is the stronger promise.
+/// A clock that violates the clock condition also violates the converse, which is the stronger property.
 #[test]
-fn a_clock_that_hears_or_counts_nothing_breaks_the_clock_condition() {
+fn clock_without_merge_or_tick_violates_clock_condition() {
     let both = [CONSISTENT, CHARACTERIZES];
-    assert_eq!(violated(Deaf(Lamport::new()), RIGHT), both);
-    assert_eq!(violated(Deaf(Vector::new()), RIGHT), both);
-    assert_eq!(violated(Deaf(Hybrid::new()), LATE), both);
+    assert_eq!(violated(Deaf(LamportClock::new()), RIGHT), both);
+    assert_eq!(violated(Deaf(VectorClock::new()), RIGHT), both);
+    assert_eq!(violated(Deaf(HybridClock::new()), LATE), both);
     let idle = Idle {
-        vector: Vector::new(),
+        vector: VectorClock::new(),
         last: VectorTime::new(),
     };
     assert_eq!(violated(idle, RIGHT), both);
 }
 
-/// Lamport's total order extends happens-before: no two events are equal, and it is the order of the numbers.
+/// Lamport's total order extends happens-before: it has no ties and agrees with the timestamps.
 #[test]
-fn the_total_order_extends_the_claims() {
+fn total_order_extends_happens_before() {
     let stamp = |count, by| LamportTime {
         count,
-        by: NodeId(by),
+        node: NodeId(by),
     };
     let all: Vec<LamportTime> = (1..4)
         .flat_map(|count| (0..3).map(move |by| stamp(count, by)))
@@ -155,26 +158,28 @@ fn the_total_order_extends_the_claims() {
     for one in &all {
         for two in &all {
             assert_eq!(one == two, one.cmp(two).is_eq());
-            if let Some(claim) = one.claim(two) {
+            if let Some(claim) = one.causal_cmp(two) {
                 assert_eq!(claim, one.cmp(two));
             }
         }
     }
 }
 
-/// The vector of somebody who has heard of these events, given by their processes.
+/// Returns the vector clock that covers the given events, each identified by its process.
 fn vectors() -> impl Strategy<Value = VectorTime> {
     proptest::collection::vec(0..4_u32, 0..8).prop_map(|events| {
         let mut vector = VectorTime::new();
-        events.iter().for_each(|node| vector.count(NodeId(*node)));
+        events
+            .iter()
+            .for_each(|node| vector.increment(NodeId(*node)));
         vector
     })
 }
 
 proptest! {
-    /// Vectors are partially ordered, and what has merged two of them knows both and nothing else.
+    /// Vector clocks are partially ordered, and a merge is the least upper bound.
     #[test]
-    fn a_merge_is_the_least_that_knows_both(one in vectors(), two in vectors(), other in vectors()) {
+    fn merge_is_least_upper_bound(one in vectors(), two in vectors(), other in vectors()) {
         let knows = |large: &VectorTime, small: &VectorTime| {
             large.compare(small).is_some_and(std::cmp::Ordering::is_ge)
         };
@@ -192,27 +197,26 @@ proptest! {
         prop_assert_eq!(one.compare(&two) == Some(std::cmp::Ordering::Equal), one == two);
     }
 
-    /// Whatever it hears and however its wall clock is set, a hybrid clock rises, and shows no less than the wall clock and
-    /// what it has heard.
+    /// A hybrid clock increases for any input, and is never behind the wall clock or a received timestamp.
     #[test]
-    fn a_hybrid_clock_rises(
+    fn hybrid_clock_is_monotonic(
         events in proptest::collection::vec((-50..50_i64, any::<Option<(i8, u8)>>()), 1..20),
     ) {
-        let (mut clock, me, other) = (Hybrid::new(), NodeId(0), NodeId(1));
+        let (mut clock, me, other) = (HybridClock::new(), NodeId(0), NodeId(1));
         let mut last = None;
         for (now, heard) in events {
             let wall = || LocalTime::from_nanos(now);
             let heard = heard.map(|(time, count)| HybridTime {
                 time_ns: i64::from(time),
                 count: u32::from(count),
-                by: other,
+                node: other,
             });
             let shown = match &heard {
                 Some(heard) => clock.receive(me, heard, wall),
                 None => clock.tick(me, wall),
             };
             prop_assert!(shown.time_ns >= now && last < Some(shown));
-            prop_assert!(heard.is_none_or(|heard| heard.claim(&shown).is_some_and(std::cmp::Ordering::is_lt)));
+            prop_assert!(heard.is_none_or(|heard| heard.causal_cmp(&shown).is_some_and(std::cmp::Ordering::is_lt)));
             last = Some(shown);
         }
     }

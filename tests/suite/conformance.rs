@@ -1,14 +1,16 @@
-//! The rules of interpretation, as tiny protocols: every driver must keep them.
+//! Conformance tests: tiny protocols that check the execution semantics required of every driver.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::{Delay, Sampler};
-use sim_core::sim::{Ended, Every, Fault, Job, Lasting, Limits, Repeat, Setup, Sim, Trigger};
-use sim_core::trace::{Recorder, What, text};
+use sim_core::sim::{
+    Fault, FaultDuration, Interarrival, Job, Limits, Repeat, Setup, Sim, StopReason, Trigger,
+};
+use sim_core::trace::{Recorder, TraceEventKind, text};
 
-/// Does what it is told, and says what happens to it.
+/// A scripted process that performs the requested actions and reports its events.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Puppet;
 
@@ -20,7 +22,7 @@ impl Port for Strings {
     type Indication = Said;
 }
 
-/// What a puppet is told to do, in order.
+/// The actions that a scripted process performs, in order.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Script(Vec<Move>);
 
@@ -28,7 +30,7 @@ struct Script(Vec<Move>);
 enum Move {
     Say(u8),
     Send(u8, Group),
-    Arm(char, Span),
+    Arm(char, SimDuration),
     Disarm(char),
     Write(u8),
 }
@@ -84,7 +86,7 @@ impl Disk for Shelf {
     }
 }
 
-const MS: Span = Span::from_millis(1);
+const MS: SimDuration = SimDuration::from_millis(1);
 
 fn puppets(setup: Setup) -> Sim<'static, Puppet> {
     let mut sim = Sim::new(setup, |_| Puppet);
@@ -92,7 +94,7 @@ fn puppets(setup: Setup) -> Sim<'static, Puppet> {
     sim
 }
 
-/// The lines of the trace of a run, columns squeezed.
+/// Returns the trace lines of a run, with whitespace collapsed.
 fn story(sim: &mut Sim<'static, Puppet>) -> Vec<String> {
     let trace = sim.run().trace.expect("it was recorded");
     let squeeze = |line: String| line.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -103,12 +105,12 @@ fn story(sim: &mut Sim<'static, Puppet>) -> Vec<String> {
         .collect()
 }
 
-fn tell(sim: &mut Sim<'static, Puppet>, at: Span, node: u32, moves: &[Move]) {
+fn tell(sim: &mut Sim<'static, Puppet>, at: SimDuration, node: u32, moves: &[Move]) {
     sim.request(at, NodeId(node), Script(moves.to_vec()));
 }
 
 #[test]
-fn carries_effects_out_in_order() {
+fn executes_effects_in_order() {
     let mut sim = puppets(Setup::new(2, 0));
     tell(
         &mut sim,
@@ -138,10 +140,13 @@ fn carries_effects_out_in_order() {
 #[test]
 fn arming_a_pending_timer_again_replaces_it() {
     let mut sim = puppets(Setup::new(1, 0));
-    let (a, b) = (Move::Arm('a', Span::from_millis(2)), Move::Arm('b', MS));
+    let (a, b) = (
+        Move::Arm('a', SimDuration::from_millis(2)),
+        Move::Arm('b', MS),
+    );
     tell(
         &mut sim,
-        Span::ZERO,
+        SimDuration::ZERO,
         0,
         &[Move::Arm('a', MS), a, b, Move::Disarm('b')],
     );
@@ -159,9 +164,9 @@ fn arming_a_pending_timer_again_replaces_it() {
     );
 }
 
-/// Events at equal times happen in the order in which they were scheduled.
+/// Simultaneous events run in the order in which they were scheduled.
 #[test]
-fn equal_times_keep_the_order_of_scheduling() {
+fn simultaneous_events_run_in_scheduling_order() {
     let mut sim = puppets(Setup::new(3, 0));
     for (node, what) in [(2, 5), (0, 6), (1, 7)] {
         tell(
@@ -175,7 +180,7 @@ fn equal_times_keep_the_order_of_scheduling() {
         .into_iter()
         .filter(|line| line.contains("deliver"))
         .collect();
-    // Node 0 hears itself at once, the others after a millisecond, in the order of their sends.
+    // Node 0 receives its own message immediately. The others receive it after 1 ms, in send order.
     assert_eq!(
         delivered,
         [
@@ -186,12 +191,12 @@ fn equal_times_keep_the_order_of_scheduling() {
     );
 }
 
-/// A crash after k sends cuts a group send in the middle; what is in flight stays in flight, timers do not survive.
+/// A crash after k sends interrupts a multicast. In-flight messages survive the crash, but timers do not.
 #[test]
 fn a_crash_keeps_exactly_the_prefix() {
     for copies in 0..=3 {
         let mut setup = Setup::new(4, 0);
-        setup.counted = 1;
+        setup.counted_faults = 1;
         let trigger = Trigger::AfterSends(NodeId(0), copies);
         setup.faults.push(Fault::crash(0, NodeId(0), trigger));
         let mut sim = puppets(setup);
@@ -218,16 +223,17 @@ fn a_crash_keeps_exactly_the_prefix() {
             (count("send"), count("recv"), count("crash"), count("timer")),
             (copies, copies, 1, 0)
         );
-        // Node 0 never says 1: that came after the send that killed it. The others say what they received.
+        // Node 0 never indicates 1, because that effect follows the send at which it crashed. The others indicate what
+        // they received.
         assert_eq!(count("deliver"), copies);
         assert_eq!(outcome.counters.messages, copies);
     }
 }
 
 #[test]
-fn a_crash_precedes_the_requests_of_its_instant() {
+fn crash_precedes_simultaneous_requests() {
     let mut setup = Setup::new(2, 0);
-    setup.counted = 1;
+    setup.counted_faults = 1;
     setup
         .faults
         .push(Fault::crash(0, NodeId(0), Trigger::At(MS)));
@@ -246,7 +252,7 @@ fn a_crash_precedes_the_requests_of_its_instant() {
     );
 }
 
-/// Each event names its cause, and a cause is older than what it caused.
+/// Each event records its cause, and the cause precedes the event.
 #[test]
 fn every_event_names_its_cause() {
     let mut sim = puppets(Setup::new(3, 0));
@@ -260,21 +266,24 @@ fn every_event_names_its_cause() {
     for record in &trace.records {
         let cause = trace.get(record.cause);
         match record.what {
-            What::Request(_) => assert_eq!(record.cause, 0),
-            What::Recv { msg, .. } => {
+            TraceEventKind::Request(_) => assert_eq!(record.cause, 0),
+            TraceEventKind::Recv { msg, .. } => {
                 assert!(
-                    matches!(cause.expect("a cause").what, What::Send { msg: sent, .. } if sent == msg)
+                    matches!(cause.expect("a cause").what, TraceEventKind::Send { msg: sent, .. } if sent == msg)
                 );
             }
-            What::Timer(_) => assert!(matches!(cause.expect("a cause").what, What::Arm(..))),
+            TraceEventKind::Timer(_) => assert!(matches!(
+                cause.expect("a cause").what,
+                TraceEventKind::Arm(..)
+            )),
             _ => assert!(cause.expect("a cause").id < record.id),
         }
     }
 }
 
-/// An observer sees and never steers.
+/// An observer does not affect the run.
 #[test]
-fn watching_changes_nothing() {
+fn observer_does_not_affect_run() {
     let run = |watch: bool| {
         let mut sim = Sim::new(Setup::new(5, 3), |_| Puppet);
         if watch {
@@ -296,9 +305,9 @@ fn watching_changes_nothing() {
     assert_eq!(run(true), run(false));
 }
 
-/// A protocol that never stops: each budget ends it, and says which one it was.
+/// Each budget stops a nonterminating protocol, and the outcome identifies the budget.
 #[test]
-fn budgets_end_a_runaway() {
+fn budgets_stop_nonterminating_run() {
     #[derive(Clone, Debug, PartialEq, Eq, Hash)]
     struct Storm;
     impl Protocol for Storm {
@@ -318,30 +327,33 @@ fn budgets_end_a_runaway() {
         let mut sim = Sim::new(setup, |_| Storm);
         sim.request(MS, NodeId(0), Script(vec![]));
         let outcome = sim.run();
-        (outcome.ended, outcome.events, outcome.at.as_nanos())
+        (outcome.stop_reason, outcome.events, outcome.at.as_nanos())
     };
     let all = Limits {
-        at: Span::from_millis(9),
-        when_quiescent: true,
-        events: 1_000_000,
-        memory: 1 << 30,
+        max_time: SimDuration::from_millis(9),
+        stop_when_quiescent: true,
+        max_events: 1_000_000,
+        max_memory: 1 << 30,
     };
-    assert_eq!(run(all), (Ended::Time, run(all).1, 9_000_000));
-    let (ended, events, _) = run(Limits { events: 500, ..all });
+    assert_eq!(run(all), (StopReason::Time, run(all).1, 9_000_000));
+    let (ended, events, _) = run(Limits {
+        max_events: 500,
+        ..all
+    });
     assert!(
-        ended == Ended::Events && (500..510).contains(&events),
+        ended == StopReason::Events && (500..510).contains(&events),
         "{events} events"
     );
     assert_eq!(
         run(Limits {
-            memory: 10_000,
+            max_memory: 10_000,
             ..all
         })
         .0,
-        Ended::Memory
+        StopReason::Memory
     );
 
-    /// A timer of no time at all: virtual time stands still, the budget of events does not.
+    /// A zero-duration timer does not advance virtual time, but it does use up the event budget.
     #[derive(Clone, Debug, PartialEq, Eq, Hash)]
     struct Spin;
     impl Protocol for Spin {
@@ -350,29 +362,33 @@ fn budgets_end_a_runaway() {
         type Timer = char;
         type Disk = ();
         fn on(&mut self, _: Event<Self>, fx: &mut impl Effects<Self>) {
-            fx.arm('x', Span::ZERO);
+            fx.arm('x', SimDuration::ZERO);
         }
     }
     let mut setup = Setup::new(1, 0);
-    setup.limits.events = 1_000;
-    assert_eq!(Sim::new(setup, |_| Spin).run().ended, Ended::Events);
+    setup.limits.max_events = 1_000;
+    assert_eq!(
+        Sim::new(setup, |_| Spin).run().stop_reason,
+        StopReason::Events
+    );
 }
 
-/// A repeated job asks at its first time and after each period, but no more at its end. No two requests have one number.
+/// A periodic job issues a request at its start and after each period, but not at its end time. Request numbers are
+/// unique.
 #[test]
-fn a_repeated_job_ends_before_its_end() {
+fn periodic_job_end_is_exclusive() {
     let mut sim = puppets(Setup::new(2, 0));
-    let repeat = Some(Repeat::period(MS, Span::from_millis(4)));
+    let repeat = Some(Repeat::periodic(MS, SimDuration::from_millis(4)));
     let nodes = vec![NodeId(1), NodeId(0)];
-    let again = |_: &Script, n| Script(vec![Move::Say(u8::try_from(n).expect("small"))]);
+    let nth_request = |_: &Script, n| Script(vec![Move::Say(u8::try_from(n).expect("small"))]);
     let job = Job {
-        at: Span::from_millis(2),
+        at: SimDuration::from_millis(2),
         repeat,
         nodes,
         request: Script(vec![]),
-        again,
+        nth_request,
     };
-    sim.job(job);
+    sim.add_job(job);
     assert_eq!(
         story(&mut sim),
         [
@@ -387,34 +403,35 @@ fn a_repeated_job_ends_before_its_end() {
     );
 }
 
-/// Each process has gaps of its own: another job that asks as well does not change them, and neither does a crash. The numbers of what a process misses are used up.
+/// Each process has its own inter-arrival times, which other jobs and crashes do not change. Requests that a process
+/// misses still consume their numbers.
 #[test]
-fn drawn_gaps_depend_on_nothing_else() {
+fn inter_arrival_times_are_independent() {
     let law: Sampler = Delay::Exponential {
-        mean: Span::from_millis(10),
-        min: Span::ZERO,
+        mean: SimDuration::from_millis(10),
+        min: SimDuration::ZERO,
         max: None,
     }
     .sampler()
     .expect("a law");
     let job = |stream, nodes: &[u32]| Job {
-        at: Span::ZERO,
+        at: SimDuration::ZERO,
         repeat: Some(Repeat {
-            every: Every::Drawn {
-                law: law.clone(),
+            every: Interarrival::Random {
+                distribution: law.clone(),
                 stream,
             },
             ramp: None,
-            until: Span::MAX,
+            until: SimDuration::MAX,
             count: 40,
         }),
         nodes: nodes.iter().copied().map(NodeId).collect(),
         request: Script(vec![Move::Say(0)]),
-        again: |_, n| Script(vec![Move::Say(u8::try_from(n).expect("below 40"))]),
+        nth_request: |_, n| Script(vec![Move::Say(u8::try_from(n).expect("below 40"))]),
     };
     let said = |setup: Setup, jobs: Vec<Job<Script>>| {
         let mut sim = puppets(setup);
-        jobs.into_iter().for_each(|job| sim.job(job));
+        jobs.into_iter().for_each(|job| sim.add_job(job));
         let mut said = story(&mut sim);
         said.retain(|line| line.contains("n1 deliver"));
         said
@@ -432,11 +449,11 @@ fn drawn_gaps_depend_on_nothing_else() {
     assert_eq!(times(&both), times(&alone));
     assert_ne!(said(setup.clone(), vec![job(2, &[1])]), alone);
     let down = Fault {
-        lasting: Lasting::For(Span::from_millis(100)),
-        ..Fault::crash(0, NodeId(1), Trigger::At(Span::from_millis(100)))
+        duration: FaultDuration::For(SimDuration::from_millis(100)),
+        ..Fault::crash(0, NodeId(1), Trigger::At(SimDuration::from_millis(100)))
     };
     let mut setup = setup;
-    setup.counted = 1;
+    setup.counted_faults = 1;
     setup.faults.push(down);
     let rest = said(setup, vec![job(1, &[1])]);
     let is_down = |line: &&String| (100.0..200.0).contains(&time(line));
@@ -446,7 +463,7 @@ fn drawn_gaps_depend_on_nothing_else() {
     assert_eq!(rest, up);
 }
 
-/// When it happened, in ms.
+/// Time of the event, in ms.
 fn time(line: &str) -> f64 {
     let first = line.split(' ').next().unwrap_or_default();
     first.parse().expect("a line begins with its time")

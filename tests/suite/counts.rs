@@ -1,11 +1,15 @@
-//! Message counts against the formulas of the literature, exactly: every protocol of the registry that states its cost.
+//! Checks exact message counts against the published formulas, for every registered protocol that states its cost.
 
-use scenarios::format::{Cost, Entry, Messages, Need, Overrides, Scenario, Sources, formula, read};
-use scenarios::run::{Options, Run, Status};
+use scenarios::format::{
+    LinkGuarantee, MessageComplexity, MessageCost, Overrides, RegistryEntry, Scenario, Sources,
+    formula, read,
+};
+use scenarios::run::{AssertionStatus, Run, RunOptions};
 use shipped::shipped;
 use sim_core::sim::Counters;
 
-/// Laws of delay of every kind, in turn. All are below a fifth of a second, so that no detector suspects anybody.
+/// Delay distributions of every kind, used in turn. All delays are below 200 ms, so no failure detector suspects a
+/// node.
 const DELAYS: [&str; 6] = [
     "Fixed(\"7ms\")",
     "Uniform(\"0ms\", \"150ms\")",
@@ -15,7 +19,7 @@ const DELAYS: [&str; 6] = [
     "Pareto(scale: \"2ms\", shape: 1.5, max: \"190ms\")",
 ];
 
-/// What is asked of a protocol whose cost is exact, and expectations that say that nobody is left out.
+/// The request for a protocol with an exact cost, and assertions that every node takes part.
 const MULTICAST: (&str, &str) = (
     r#"Multicast("hello")"#,
     r#""eventually agreement within 4s", "always no_duplication""#,
@@ -30,17 +34,17 @@ const EXCLUSION: (&str, &str) = (
     r#""eventually eventual_grant within 4s", "always mutual_exclusion""#,
 );
 
-/// One form of one protocol.
+/// One configuration of a protocol.
 struct Form {
-    entry: &'static dyn Entry,
-    cost: &'static Cost,
+    entry: &'static dyn RegistryEntry,
+    cost: &'static MessageCost,
 }
 
-/// Every form whose cost is exact.
+/// Returns every configuration with an exact cost.
 fn forms() -> Vec<Form> {
     let mut forms = Vec::new();
     for entry in shipped().entries() {
-        if let Messages::Exactly(costs) = entry.about().messages {
+        if let MessageComplexity::Exact(costs) = entry.info().messages {
             let entry = *entry;
             forms.extend(costs.iter().map(|cost| Form { entry, cost }));
         }
@@ -50,24 +54,25 @@ fn forms() -> Vec<Form> {
 
 impl Form {
     fn configured(&self) -> String {
-        let name = self.entry.about().name;
-        match self.cost.form {
+        let name = self.entry.info().name;
+        match self.cost.arguments {
             "" => name.to_owned(),
             form => format!("{name}({form})"),
         }
     }
 
-    /// Gossip reaches everybody with some probability only.
+    /// Gossip reaches all nodes only with some probability.
     fn is_certain(&self) -> bool {
         let promised = self.entry.properties();
         !promised.iter().any(|about| about.number.starts_with("PB"))
     }
 
-    /// One multicast, proposal or entry among `n`, without faults. Not by node 0, which has a part of its own in some protocols.
+    /// Runs one failure-free multicast, proposal or entry among `n` nodes. The initiator is not node 0, which has a
+    /// special role in some protocols.
     fn scenario(&self, n: u64, seed: u64) -> Scenario {
         let delay = DELAYS[usize::try_from(seed % 6).expect("small")];
-        let links = match self.entry.needs() {
-            Need::FairLoss => "FairLoss".to_owned(),
+        let links = match self.entry.required_links() {
+            LinkGuarantee::FairLoss => "FairLoss".to_owned(),
             needs => format!("Assumed({})", needs.name()),
         };
         let (asked, sure) = match self.entry.properties()[0].number {
@@ -86,7 +91,7 @@ impl Form {
         scenario(text)
     }
 
-    /// What a formula over n says.
+    /// Evaluates a formula in n.
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_precision_loss,
@@ -100,23 +105,23 @@ impl Form {
         number as u64
     }
 
-    /// Messages to others, and all with those to oneself; as far as they count.
+    /// Returns the counted messages, without and with self-sends.
     fn counted(&self, run: &Run) -> (u64, u64) {
         let counters = &run.metrics.counters;
         if self.cost.kinds.is_empty() {
             return (counters.messages, counters.messages_with_self);
         }
-        let kinds = self.cost.kinds.iter().map(|kind| counters.kinds.of(kind));
+        let kinds = self.cost.kinds.iter().map(|kind| counters.kinds.get(kind));
         kinds.fold((0, 0), |(net, with_self), copies| {
             (net + copies.net, with_self + copies.with_self)
         })
     }
 }
 
-/// Failure-free costs as published, for any delays: messages between processes, those with the copies to oneself, and on a
-/// network where all messages take equally long the steps until the last delivery.
+/// Failure-free costs match the published ones for any delays: network messages, messages including self-sends, and,
+/// with constant delays, communication steps until the last delivery.
 #[test]
-fn an_operation_costs_what_its_formula_says() {
+fn operation_cost_matches_formula() {
     let forms = forms();
     assert!(forms.len() >= 3, "the multicasts state their costs");
     for form in &forms {
@@ -125,8 +130,14 @@ fn an_operation_costs_what_its_formula_says() {
             let expected = (form.expected(n, cost.net), form.expected(n, cost.with_self));
             for (seed, run) in runs(24, &|seed| form.scenario(n, seed)) {
                 let at = format!("{name}, n={n}, seed={seed}");
-                let held = |finding: &scenarios::run::Finding| finding.status == Status::Held;
-                assert!(run.findings.iter().all(held), "{at}: {:?}", run.findings);
+                let held = |finding: &scenarios::run::AssertionResult| {
+                    finding.status == AssertionStatus::Held
+                };
+                assert!(
+                    run.assertions.iter().all(held),
+                    "{at}: {:?}",
+                    run.assertions
+                );
                 assert_eq!(form.counted(&run), expected, "{at}: net and with self");
                 if seed % 6 == 0 {
                     let steps = u64::from(run.metrics.counters.depth);
@@ -141,11 +152,11 @@ fn scenario(text: String) -> Scenario {
     let mut sources = Sources::new();
     let file = sources.add("count.ron", text);
     let reading = read(&sources, file, &Overrides::default(), shipped().entries());
-    let errors = (sources.text(file), reading.problems);
+    let errors = (sources.text(file), reading.diagnostics);
     reading.scenario.unwrap_or_else(|| panic!("{errors:?}"))
 }
 
-/// The runs of so many seeds. A scenario is read once for each law of delay.
+/// Returns the runs for the given number of seeds. The scenario is parsed once per delay distribution.
 fn runs<'s>(
     seeds: u64,
     scenario: &'s dyn Fn(u64) -> Scenario,
@@ -154,12 +165,12 @@ fn runs<'s>(
         let mut scenario = scenario(first);
         (first..seeds).step_by(DELAYS.len()).map(move |seed| {
             assert!(scenario.reseed(seed), "nothing is drawn but delays");
-            (seed, scenarios::run::run(&scenario, Options::default()))
+            (seed, scenarios::run::run(&scenario, RunOptions::default()))
         })
     })
 }
 
-/// What is counted in the runs of so many seeds of a scenario that is whole but for its name.
+/// Returns the counters of the runs for the given number of seeds. The scenario text lacks only a name.
 fn counted(n: u64, seeds: u64, rest: &str) -> Vec<(u64, Counters)> {
     let scenario = |seed| {
         let delay = DELAYS[usize::try_from(seed % 6).expect("small")];
@@ -173,9 +184,9 @@ fn counted(n: u64, seeds: u64, rest: &str) -> Vec<(u64, Counters)> {
         .collect()
 }
 
-/// Gossip costs what its fanout says for each node that is reached, or for each round.
+/// Gossip sends `fanout` messages per reached node, or per round.
 #[test]
-fn gossip_costs_what_its_fanout_says() {
+fn gossip_cost_matches_fanout() {
     let cast = "workload: [(at: \"1ms\", node: 0, do: Multicast(\"hello\"))]";
     for n in 3..=20 {
         let rounds = format!("protocol: EagerProbabilistic(fanout: 2, rounds: 3), {cast}");
@@ -189,10 +200,10 @@ fn gossip_costs_what_its_fanout_says() {
     }
 }
 
-/// Agreement and messaging cost what theory says, whatever the delays: of processes that want the same, and none of them fails.
+/// Agreement and messaging costs match theory for any delays, if all processes propose the same value and none fails.
 #[test]
-fn an_agreement_costs_what_its_formula_says() {
-    // Its consumer says nothing more while this lasts.
+fn agreement_cost_matches_formula() {
+    // The consumer sends nothing else during this time.
     const LOG: &str = "PartitionedLog(session: \"1h\")";
     let (all, one) = ("at: \"1ms\", node: All", "at: \"1ms\", node: 1");
     let reads = "(at: \"3s\", node: 0, do: Read)";
@@ -207,7 +218,7 @@ fn an_agreement_costs_what_its_formula_says() {
         "(at: \"1ms\", node: 2, do: Publish)".to_owned(),
         format!("({all}, do: Publish)"),
     );
-    // With the steps until the last node has its answer, where theory says them.
+    // Includes the steps until the last node has its result, where theory predicts them.
     let costs = [
         ("Pbft(timeout: \"5s\")", &appends, "2*n*(n-1)", 3),
         ("BenOr", &ben_or, "2*n*(n-1)", 2),
@@ -218,9 +229,9 @@ fn an_agreement_costs_what_its_formula_says() {
         ("QuorumRegister(write_back: false)", &both, "6*(n-1)", 4),
         ("TwoPhaseCommit", &commits, "4*(n-1)", 3),
         ("ThreePhaseCommit", &commits, "5*(n-1)", 5),
-        // All but the broker and a consumer publish.
+        // All nodes except the broker and one consumer publish.
         ("Queue", &publish_all, "4*(n-2)", 0),
-        // One record; and before, the consumer joins its group and asks for records.
+        // One record, after the consumer has joined its group and sent a fetch request.
         (LOG, &publish, "6+3", 0),
     ];
     for (protocol, workload, cost, steps) in costs {
@@ -229,7 +240,7 @@ fn an_agreement_costs_what_its_formula_says() {
             "Pbft(timeout: \"5s\")" => "Assumed(Authenticated)",
             _ => "Assumed(Reliable)",
         };
-        // Of two nodes one is the broker and the other consumes: nobody publishes.
+        // With two nodes, one is the broker and the other the consumer, so there is no producer.
         let least = if links == "FairLoss" && protocol != "TwoPhaseCommit" {
             3
         } else {
@@ -245,7 +256,7 @@ fn an_agreement_costs_what_its_formula_says() {
                     (measured - expected).abs() < 0.5,
                     "{protocol}, n={n}, seed={seed}: {measured} messages, not {expected}"
                 );
-                // Among three there can be no traitor, and two of them are a quorum.
+                // Three nodes tolerate no Byzantine node, and two of them form a quorum.
                 let is_trusting = protocol.starts_with("Pbft") && n <= 3;
                 if steps > 0 && seed % 6 == 0 && !is_trusting {
                     assert_eq!(counted.depth, steps, "{protocol}, n={n}: steps");
@@ -255,9 +266,9 @@ fn an_agreement_costs_what_its_formula_says() {
     }
 }
 
-/// What is asked of a broker, or of services, costs the same each time, however much is asked.
+/// The cost per request to a broker or service is independent of the number of requests.
 #[test]
-fn a_message_costs_what_its_formula_says() {
+fn messaging_cost_matches_formula() {
     const LOGS: &str = "stop: (at: \"6s\", when: Never)";
     let publish = |many: u64, node: u64, what: &str| {
         format!("(every: \"200ms\", from: \"500ms\", count: {many}, node: {node}, do: {what})")
@@ -269,7 +280,7 @@ fn a_message_costs_what_its_formula_says() {
         costs.push(("Topics".to_owned(), topics, event, 2 + 2 * few, ""));
         let saga = format!("Saga(services: {few})");
         costs.push((saga, String::new(), "Begin", 2 * few, ""));
-        // A record is two writes: itself, and its offset.
+        // A record takes two writes: the record and its offset.
         let record = 6 + 4 * (few - 1);
         let log = format!("InSyncReplicas(brokers: {few}, session: \"1h\", lag_max: \"1h\")");
         costs.push((log, String::new(), "Publish", record, LOGS));
@@ -284,9 +295,9 @@ fn a_message_costs_what_its_formula_says() {
     }
 }
 
-/// A node asks its row and its column, and a token goes round whether anybody wants it or not.
+/// A node sends requests to its row and column. A token circulates even if no node needs it.
 #[test]
-fn an_entry_costs_what_its_formula_says() {
+fn mutex_entry_cost_matches_formula() {
     let (entry, often) = (
         "workload: [(at: \"1ms\", node: 1, do: Enter)]",
         "workload: [(every: \"2s\", from: \"1ms\", until: \"9s\", node: 2, do: Enter)]",
@@ -304,15 +315,15 @@ fn an_entry_costs_what_its_formula_says() {
     for n in 3..=10 {
         let ring = "protocol: TokenRing(rest: \"3ms\"), links: Assumed(Reliable), stop: (at: \"1s\", when: Never)";
         let (seed, ring) = &counted(n, 1, ring)[0];
-        // A message every 10 ms, the first after 3 ms: it takes 7 ms, and then the token rests.
+        // One message every 10 ms, starting at 3 ms: 7 ms in flight, then the node holds the token.
         assert_eq!((*seed, ring.messages), (0, 100), "n={n}");
     }
 }
 
-/// An election costs two messages for each of the others, and so does a command: heartbeats go on with it and without it.
+/// An election and a command each cost two messages per follower. Heartbeats continue regardless.
 #[test]
-fn a_log_with_a_leader_costs_what_its_formula_says() {
-    // Node 0 is the first to lose patience. A heartbeat and its answer take less than the time between two of them.
+fn leader_based_log_cost_matches_formula() {
+    // Node 0 times out first. A heartbeat round trip is shorter than the heartbeat interval.
     const RAFT: &str = "protocol: Raft(timeout: \"1s\", heartbeat: \"400ms\", pre_vote: false)";
     for n in 3..=13 {
         let slow = format!(
@@ -323,7 +334,7 @@ fn a_log_with_a_leader_costs_what_its_formula_says() {
             let workload = format!("workload: [{commands}]");
             let stop = "stop: (at: \"6s\", when: Never)";
             let mut runs = counted(n, 7, &format!("{RAFT}, {slow}, {workload}, {stop}"));
-            // Where delays are not equal, a heartbeat may overtake a command, which is sent again then.
+            // With variable delays, a heartbeat may overtake a command, which is then retransmitted.
             runs.retain(|(seed, _)| seed % 6 == 0);
             runs
         };
@@ -338,7 +349,7 @@ fn a_log_with_a_leader_costs_what_its_formula_says() {
                 "{at}: a command"
             );
             for kind in ["RequestVote", "Voted"] {
-                assert_eq!(idle.kinds.of(kind).net, n - 1, "{at}: {kind}");
+                assert_eq!(idle.kinds.get(kind).net, n - 1, "{at}: {kind}");
             }
         }
         let steps = format!(
@@ -346,14 +357,18 @@ fn a_log_with_a_leader_costs_what_its_formula_says() {
              workload: [(at: \"4s\", node: 0, do: Append(\"hello\"))], stop: (at: \"6s\", when: Never), \
              expect: [\"min(commit_latency) == 14ms\"])"
         );
-        let run = scenarios::run::run(&scenario(steps), Options::default());
-        assert_eq!(run.findings[0].status, Status::Held, "n={n}: a round trip");
+        let run = scenarios::run::run(&scenario(steps), RunOptions::default());
+        assert_eq!(
+            run.assertions[0].status,
+            AssertionStatus::Held,
+            "n={n}: a round trip"
+        );
     }
 }
 
-/// Failure detectors and SWIM cost so much a period, for ever: ten periods more cost ten times that.
+/// Failure detectors and SWIM have a constant cost per period, so ten more periods add ten times that cost.
 #[test]
-fn a_period_of_a_detector_costs_what_its_formula_says() {
+fn detector_period_cost_matches_formula() {
     let detectors = [
         (
             "PerfectDetector(period: \"1s\")",

@@ -1,16 +1,18 @@
-//! Failure detectors: mutants for the properties of their port, and how long a timeout has to be.
+//! Failure detectors: mutants for their properties, and the required timeout length.
 
 use protocols::detector::property::{Promises, checker};
 use protocols::detector::{
-    Detector, EventuallyAccurate, ExcludeOnTimeout, FixedTimeout, Heartbeats, IncreasingTimeout,
-    Opinion,
+    Detector, DetectorEvent, EventuallyAccurate, ExcludeOnTimeout, FixedTimeout, Heartbeats,
+    IncreasingTimeout,
 };
-use protocols::link::Assumed;
+use protocols::link::AssumedLink;
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::{Disruptions, End, Fact, Finding, Moment, Most, Property};
+use sim_core::kernel::property::{
+    CheckResult, Disruptions, Moment, MostNodes, Observation, Property, RunEnd,
+};
 use sim_core::kernel::random::Delay;
 use sim_core::kernel::time::SimTime;
-use sim_core::sim::{Fault, Outcome, Setup, Sim, Trigger};
+use sim_core::sim::{Fault, Setup, Sim, SimOutcome, Trigger};
 
 const PROPERTIES: [&str; 3] = [
     "strong_completeness",
@@ -18,23 +20,23 @@ const PROPERTIES: [&str; 3] = [
     "eventual_strong_accuracy",
 ];
 
-const MS: fn(u64) -> Span = Span::from_millis;
+const MS: fn(u64) -> SimDuration = SimDuration::from_millis;
 
-/// How a layer above an honest detector misbehaves; it is node 2 that does.
+/// A bug that a layer above a correct detector injects on node 2.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Bug {
     None,
-    /// Keeps a suspicion to itself.
+    /// Suppresses a suspicion.
     MissesACrash,
-    /// Says it a second later.
+    /// Reports a suspicion one second late.
     IsLate,
-    /// Takes it back at once.
+    /// Retracts a suspicion immediately.
     Wavers,
-    /// Suspects node 0, and takes that back.
+    /// Suspects node 0 once, then restores it.
     Slanders,
-    /// Suspects node 0 again and again, and takes it back each time.
+    /// Repeatedly suspects and restores node 0.
     NeverLearns,
-    /// Suspects node 0 for ever.
+    /// Suspects node 0 permanently.
     NeverForgives,
 }
 
@@ -66,19 +68,19 @@ impl Protocol for Mutant {
                 Bug::IsLate if astray => fx.arm('l', MS(1_000)),
                 Bug::Wavers if astray => {
                     fx.indicate(said);
-                    fx.indicate(Opinion::Restore(NodeId(1)));
+                    fx.indicate(DetectorEvent::Restore(NodeId(1)));
                 }
                 _ => fx.indicate(said),
             },
-            Event::Timer('l') => fx.indicate(Opinion::Suspect(NodeId(1))),
+            Event::Timer('l') => fx.indicate(DetectorEvent::Suspect(NodeId(1))),
             Event::Timer('s') => {
-                fx.indicate(Opinion::Suspect(NodeId(0)));
+                fx.indicate(DetectorEvent::Suspect(NodeId(0)));
                 if self.0 != Bug::NeverForgives {
                     fx.arm('r', MS(20));
                 }
             }
             Event::Timer(_) => {
-                fx.indicate(Opinion::Restore(NodeId(0)));
+                fx.indicate(DetectorEvent::Restore(NodeId(0)));
                 if self.0 == Bug::NeverLearns {
                     fx.arm('s', MS(20));
                 }
@@ -87,17 +89,21 @@ impl Protocol for Mutant {
     }
 }
 
-/// Runs four processes on a network that takes so long, for three seconds, and asks for all properties within 500 ms; the
-/// names of those that are violated.
-fn run<P, G>(latency: Span, crash: bool, program: impl Fn() -> P) -> (Vec<&'static str>, Outcome)
+/// Runs four processes for three seconds with the given network delay. Returns the properties that are violated with a
+/// bound of 500 ms.
+fn run<P, G>(
+    latency: SimDuration,
+    crash: bool,
+    program: impl Fn() -> P,
+) -> (Vec<&'static str>, SimOutcome)
 where
     P: Node<Offers = Detector<G>>,
     G: Promises,
 {
     let mut setup = Setup::new(4, 1);
-    setup.network.law.latency = Delay::Fixed(latency).sampler().expect("a law");
-    setup.limits.at = Span::from_secs(3);
-    setup.counted = 1;
+    setup.network.default_channel.latency = Delay::Fixed(latency).sampler().expect("a law");
+    setup.limits.max_time = SimDuration::from_secs(3);
+    setup.counted_faults = 1;
     if crash {
         setup
             .faults
@@ -113,7 +119,7 @@ where
     let outcome = sim.run();
     let verdicts = PROPERTIES.into_iter().zip(&outcome.verdicts);
     let violated = verdicts
-        .filter(|(_, verdict)| matches!(verdict.finding, Finding::Violated(_)))
+        .filter(|(_, verdict)| matches!(verdict.result, CheckResult::Violated(_)))
         .map(|(name, _)| name)
         .collect();
     (violated, outcome)
@@ -123,12 +129,12 @@ fn caught(bug: Bug) -> Vec<&'static str> {
     let program = || {
         Mutant(bug)
             .over(Heartbeats::new(MS(100), FixedTimeout(MS(250))))
-            .over(Assumed::<_, FairLoss>::new())
+            .over(AssumedLink::<_, FairLoss>::new())
     };
     run(MS(10), true, program).0
 }
 
-/// Whoever is wrong at any time breaks strong accuracy; in the end it breaks the eventual one too.
+/// Any false suspicion violates strong accuracy. One that lasts to the end also violates eventual accuracy.
 #[test]
 fn each_mutant_is_caught_by_exactly_its_property() {
     assert_eq!(caught(Bug::None), [""; 0]);
@@ -142,11 +148,11 @@ fn each_mutant_is_caught_by_exactly_its_property() {
     }
 }
 
-/// A timeout is accurate if it is longer than a round trip, and not if it is shorter.
+/// A timeout is accurate if it is longer than a round trip, and inaccurate if it is shorter.
 #[test]
 fn a_perfect_detector_needs_a_period_that_is_longer_than_a_round_trip() {
     let every =
-        |period| move || ExcludeOnTimeout::every(MS(period)).over(Assumed::<_, Perfect>::new());
+        |period| move || ExcludeOnTimeout::every(MS(period)).over(AssumedLink::<_, Perfect>::new());
     for latency in [1, 20, 50] {
         let enough = run(MS(latency), true, every(2 * latency + 1)).0;
         assert_eq!(enough, [""; 0], "{latency} ms");
@@ -155,10 +161,10 @@ fn a_perfect_detector_needs_a_period_that_is_longer_than_a_round_trip() {
     }
 }
 
-/// Increasing Timeout gets there by itself, in at most ⌈round trip / step⌉ increases.
+/// Increasing Timeout becomes accurate after at most ⌈round trip / step⌉ increases.
 #[test]
-fn increasing_timeouts_are_long_enough_after_few_mistakes() {
-    let growing = |step| move || IncreasingTimeout::new(MS(10), MS(step)).over(Assumed::new());
+fn increasing_timeout_converges_after_few_false_suspicions() {
+    let growing = |step| move || IncreasingTimeout::new(MS(10), MS(step)).over(AssumedLink::new());
     for (latency, step) in [(50, 40), (50, 100), (20, 7)] {
         let (_, outcome) = run(MS(latency), false, growing(step));
         let increases = outcome.marks["timeout_increased"].count;
@@ -167,27 +173,27 @@ fn increasing_timeouts_are_long_enough_after_few_mistakes() {
             0 < increases && increases <= most,
             "{latency} ms: {increases}"
         );
-        let finding = &outcome.verdicts[2].finding;
+        let finding = &outcome.verdicts[2].result;
         assert!(
-            matches!(finding, Finding::Held(_)),
+            matches!(finding, CheckResult::Held(_)),
             "{latency} ms: {finding:?}"
         );
     }
 }
 
-/// What counts is that an answer comes in each period, not to which request: if all take equally long, the answers to earlier
-/// requests come one a period, and a period that is too short is wrong at first only. Delays that vary are another matter
-/// (`detectors/impatient.ron`).
+/// The detector needs one reply per period, to any request. With constant delays, replies to earlier requests arrive
+/// once per period, so a short period causes false suspicions only at first. For variable delays, see
+/// `detectors/impatient.ron`.
 #[test]
-fn constant_delays_forgive_a_short_period() {
-    let program = || IncreasingTimeout::new(MS(10), Span::ZERO).over(Assumed::new());
+fn short_period_suffices_with_constant_delays() {
+    let program = || IncreasingTimeout::new(MS(10), SimDuration::ZERO).over(AssumedLink::new());
     let (violated, outcome) = run(MS(50), false, program);
     assert_eq!(violated, ["strong_accuracy"]);
     let taken_back = outcome.marks["timeout_increased"].count;
     assert_eq!(taken_back, 4, "once a process");
 }
 
-/// Feeds facts to a checker; a millisecond is a moment.
+/// Feeds observations to a checker, with times in milliseconds.
 struct Harness(Box<dyn Property<Detector<EventuallyAccurate>>>);
 
 impl Harness {
@@ -195,51 +201,51 @@ impl Harness {
         Harness(checker(name, 3).expect("it is a property of a detector"))
     }
 
-    fn see(mut self, at: u64, fact: &Fact<'_, Detector<EventuallyAccurate>>) -> Harness {
+    fn see(mut self, at: u64, fact: &Observation<'_, Detector<EventuallyAccurate>>) -> Harness {
         let moment = Moment {
             at: SimTime::from_nanos(at * 1_000_000),
             event: at,
         };
-        assert_eq!(self.0.see(moment, fact), Ok(()));
+        assert_eq!(self.0.observe(moment, fact), Ok(()));
         self
     }
 
     fn suspect(self, at: u64, observer: u32, suspect: u32) -> Harness {
-        let opinion = Opinion::Suspect(NodeId(suspect));
-        self.see(at, &Fact::Indicated(NodeId(observer), &opinion))
+        let opinion = DetectorEvent::Suspect(NodeId(suspect));
+        self.see(at, &Observation::Indicated(NodeId(observer), &opinion))
     }
 
     fn restore(self, at: u64, observer: u32, suspect: u32) -> Harness {
-        let opinion = Opinion::Restore(NodeId(suspect));
-        self.see(at, &Fact::Indicated(NodeId(observer), &opinion))
+        let opinion = DetectorEvent::Restore(NodeId(suspect));
+        self.see(at, &Observation::Indicated(NodeId(observer), &opinion))
     }
 
     fn crash(self, at: u64, node: u32) -> Harness {
-        self.see(at, &Fact::Crashed(NodeId(node)))
+        self.see(at, &Observation::Crashed(NodeId(node)))
     }
 
-    /// What it says of a run that ended at `at`, if 10 ms were allowed since the last repair.
+    /// Returns the result for a run that ended at `at`, with a bound of 10 ms after the last repair.
     fn end(mut self, at: u64, last_repair: u64) -> &'static str {
         let ms = |ms: u64| SimTime::from_nanos(ms * 1_000_000);
-        let finding = self.0.finish(&End {
+        let finding = self.0.finish(&RunEnd {
             at: ms(at),
             complete: true,
-            quiet_since: None,
+            idle_since: None,
             within: MS(10),
             disruptions: Disruptions::between(SimTime::ZERO, ms(last_repair)),
         });
         match finding {
-            Finding::Held(_) => "held",
-            Finding::Violated(_) => "violated",
-            Finding::Pending(_) => "pending",
-            Finding::NotExercised => "not exercised",
-            Finding::Measured(_) => "measured",
+            CheckResult::Held(_) => "held",
+            CheckResult::Violated(_) => "violated",
+            CheckResult::Pending(_) => "pending",
+            CheckResult::NotExercised => "not exercised",
+            CheckResult::Measured(_) => "measured",
         }
     }
 }
 
 #[test]
-fn completeness_is_owed_by_the_correct_and_of_those_who_stay_down() {
+fn completeness_requires_correct_nodes_to_suspect_crashed_nodes() {
     let harness = || Harness::of("strong_completeness");
     assert_eq!(harness().end(99, 0), "not exercised");
     assert_eq!(harness().crash(1, 0).suspect(5, 1, 0).end(8, 0), "pending");
@@ -263,15 +269,19 @@ fn completeness_is_owed_by_the_correct_and_of_those_who_stay_down() {
         "held"
     );
     let wronged = harness().crash(1, 0).suspect(5, 1, 0);
-    let excused = wronged.see(6, &Fact::Failed(NodeId(2)));
+    let excused = wronged.see(6, &Observation::Byzantine(NodeId(2)));
     assert_eq!(
         excused.end(99, 0),
         "held",
         "of who deviates nothing is asked"
     );
-    let back = harness().crash(1, 0).see(9, &Fact::Recovered(NodeId(0)));
+    let back = harness()
+        .crash(1, 0)
+        .see(9, &Observation::Recovered(NodeId(0)));
     assert_eq!(back.end(99, 9), "not exercised");
-    let forgot = both().crash(20, 1).see(21, &Fact::Recovered(NodeId(1)));
+    let forgot = both()
+        .crash(20, 1)
+        .see(21, &Observation::Recovered(NodeId(1)));
     assert_eq!(
         forgot.end(99, 21),
         "violated",
@@ -280,12 +290,12 @@ fn completeness_is_owed_by_the_correct_and_of_those_who_stay_down() {
 }
 
 #[test]
-fn who_is_away_is_neither_to_be_suspected_nor_to_be_trusted() {
+fn absent_node_may_be_suspected_or_trusted() {
     let away = |harness: Harness, at, node| {
-        let harness = harness.see(at, &Fact::Away(NodeId(node)));
+        let harness = harness.see(at, &Observation::Away(NodeId(node)));
         harness.crash(at, node)
     };
-    let joins = |harness: Harness, at, node| harness.see(at, &Fact::Recovered(NodeId(node)));
+    let joins = |harness: Harness, at, node| harness.see(at, &Observation::Recovered(NodeId(node)));
     let complete = || Harness::of("strong_completeness");
     assert_eq!(away(complete(), 1, 0).end(99, 0), "not exercised");
     let late = joins(away(complete(), 0, 2).crash(5, 0).suspect(9, 1, 0), 7, 2);
@@ -305,12 +315,12 @@ fn who_is_away_is_neither_to_be_suspected_nor_to_be_trusted() {
     );
 }
 
-/// Whoever is wrong is excused, as long as there are not too many.
+/// A limited number of processes may be wrong without a violation.
 #[test]
-fn most_may_be_asked_where_a_few_are_wrong() {
+fn fractional_assertion_tolerates_few_wrong_nodes() {
     let most = |name, spared| {
         let all = checker(name, 3).expect("it is a property of a detector");
-        Harness(Box::new(Most::new(all, spared)))
+        Harness(Box::new(MostNodes::new(all, spared)))
     };
     let eventually = |spared| most("eventual_strong_accuracy", spared);
     assert_eq!(eventually(0).suspect(3, 1, 0).end(99, 0), "violated");
@@ -322,7 +332,7 @@ fn most_may_be_asked_where_a_few_are_wrong() {
 }
 
 #[test]
-fn eventual_accuracy_is_about_the_last_mistake() {
+fn eventual_accuracy_depends_on_last_false_suspicion() {
     let harness = || Harness::of("eventual_strong_accuracy");
     assert_eq!(harness().end(99, 0), "held");
     assert_eq!(harness().suspect(3, 1, 0).end(8, 0), "pending");
@@ -336,6 +346,8 @@ fn eventual_accuracy_is_about_the_last_mistake() {
     assert_eq!(late().end(99, 45), "held", "there was a repair before");
     assert_eq!(late().crash(60, 0).end(99, 0), "held", "it was not correct");
     assert_eq!(harness().suspect(3, 1, 0).crash(60, 1).end(99, 0), "held");
-    let faulty = harness().suspect(3, 1, 0).see(4, &Fact::Failed(NodeId(0)));
+    let faulty = harness()
+        .suspect(3, 1, 0)
+        .see(4, &Observation::Byzantine(NodeId(0)));
     assert_eq!(faulty.end(99, 0), "held");
 }

@@ -1,48 +1,48 @@
-//! Randomness stays put: what becomes of a message depends on its sender, its ordinal and its receiver alone.
+//! Keyed draws are stable: the fate of a message depends only on its sender, sequence number and receiver.
 
 use std::collections::BTreeMap;
 
-use protocols::link::Assumed;
-use protocols::multicast::{Basic, Cast, Eager, Originator, Relaying};
+use protocols::link::AssumedLink;
+use protocols::multicast::{Basic, Broadcast, Eager, Originator, Relaying};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;
 use sim_core::sim::{Fault, Setup, Sim, Trigger};
-use sim_core::trace::{Recorder, What, WhyDropped};
+use sim_core::trace::{DropReason, Recorder, TraceEventKind};
 
-/// What became of a message: when it arrived, each time it did, and whether it was lost.
+/// The fate of a message: its arrival times, and whether it was lost.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Fate {
     took: Vec<u64>,
     lost: bool,
 }
 
-/// A message as two runs both know it: its sender, the how-manieth group send of that sender it belongs to, its receiver.
+/// A message key that is stable across runs: sender, index of the sender's multicast, and receiver.
 type Name = (NodeId, u64, NodeId);
 
-/// The fate of every message, and what it said.
+/// Returns the fate and content of every message.
 fn fates(seed: u64, crashes: &[Fault]) -> BTreeMap<Name, (Fate, String)> {
     let mut setup = Setup::new(8, seed);
     let law = Delay::Exponential {
-        mean: Span::from_millis(3),
-        min: Span::ZERO,
+        mean: SimDuration::from_millis(3),
+        min: SimDuration::ZERO,
         max: None,
     };
-    setup.network.law.latency = law.sampler().expect("a law of delay");
-    setup.network.law.loss = Probability::ratio(1, 5).expect("a probability").into();
-    setup.network.law.duplicate = Probability::ratio(1, 5).expect("a probability");
-    setup.counted = u32::try_from(crashes.len()).expect("few");
+    setup.network.default_channel.latency = law.sampler().expect("a law of delay");
+    setup.network.default_channel.loss = Probability::ratio(1, 5).expect("a probability").into();
+    setup.network.default_channel.duplicate = Probability::ratio(1, 5).expect("a probability");
+    setup.counted_faults = u32::try_from(crashes.len()).expect("few");
     setup.faults = crashes.to_vec();
     let mut sim = Sim::new(setup, |_| {
         Eager::<u8>::new(Originator::AtOnce, Relaying::On)
             .over(Basic::<_, Perfect>::new())
-            .over(Assumed::new())
+            .over(AssumedLink::new())
     });
     sim.record(Recorder::new(false, 100_000).with_faults(vec![String::new(); crashes.len()]));
     for (at, node) in [(1, 0), (1, 1), (4, 2), (9, 6)] {
         sim.request(
-            Span::from_millis(at),
+            SimDuration::from_millis(at),
             NodeId(node),
-            Cast(u8::try_from(at + u64::from(node)).expect("small")),
+            Broadcast(u8::try_from(at + u64::from(node)).expect("small")),
         );
     }
     let trace = sim.run().trace.expect("it was recorded");
@@ -51,8 +51,9 @@ fn fates(seed: u64, crashes: &[Fault]) -> BTreeMap<Name, (Fate, String)> {
     let mut fates: BTreeMap<Name, (Fate, String)> = BTreeMap::new();
     for record in &trace.records {
         match &record.what {
-            What::Send { msg, to, text } => {
-                // The copies of a group send follow each other: it is the next one when the receivers start again.
+            TraceEventKind::Send { msg, to, text } => {
+                // The copies of a multicast are consecutive, so a new multicast begins when the receiver IDs start
+                // over.
                 let (ordinal, last) = ordinals.entry(record.node).or_insert((0, 0));
                 if *msg != *last + 1 || to.0 == 0 {
                     *ordinal += 1;
@@ -65,15 +66,15 @@ fn fates(seed: u64, crashes: &[Fault]) -> BTreeMap<Name, (Fate, String)> {
                     "message numbers are unique"
                 );
             }
-            What::Drop {
+            TraceEventKind::Drop {
                 msg,
-                why: WhyDropped::Lost(_),
+                why: DropReason::Lost(_),
                 ..
             } => {
                 fates.entry(sent[msg].0).or_default().0.lost = true;
             }
-            // It takes as long to a process that is down.
-            What::Recv { msg, .. } | What::Drop { msg, .. } => {
+            // The delay is the same if the receiver is down.
+            TraceEventKind::Recv { msg, .. } | TraceEventKind::Drop { msg, .. } => {
                 let (name, when) = sent[msg];
                 fates
                     .entry(name)
@@ -88,15 +89,14 @@ fn fates(seed: u64, crashes: &[Fault]) -> BTreeMap<Name, (Fate, String)> {
     fates
 }
 
-/// Taking one fault away leaves the fate of every message that is sent in both runs unchanged: lost or not, how often
-/// it arrives, and how long each copy takes.
+/// Removing a fault does not change the loss, duplication or delay of any message that is sent in both runs.
 #[test]
-fn removing_a_fault_moves_no_other_draw() {
+fn removing_a_fault_changes_no_other_draw() {
     let (mut compared, mut same_words) = (0, 0);
     for seed in 0..100 {
         let crash = |node, trigger, number| Fault::crash(number, NodeId(node), trigger);
         let (by_time, by_sends) = (
-            Trigger::At(Span::from_millis(2 + seed % 5)),
+            Trigger::At(SimDuration::from_millis(2 + seed % 5)),
             Trigger::AfterSends(NodeId(3), seed % 7),
         );
         let both = fates(seed, &[crash(3, by_sends.clone(), 0), crash(5, by_time, 1)]);

@@ -1,18 +1,18 @@
-//! The examples of the format, and whether the library shows all that the format can say.
+//! Tests the documented scenario examples, and that the library covers every feature of the format.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::PathBuf;
 
 use scenarios::format::{
-    Links, Overrides, Scenario, Severity, Sources, describe, examples, human, read,
+    LinkSpec, Overrides, Scenario, Severity, Sources, describe, examples, human, read,
 };
-use scenarios::run::Options;
+use scenarios::run::RunOptions;
 use shipped::shipped;
 
 use crate::golden::library_runs;
 
-/// A folder with the graph that an example names.
+/// Creates a directory with the graph file that an example refers to.
 fn folder_with_a_graph() -> PathBuf {
     let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("examples");
     fs::create_dir_all(&folder).expect("a folder of tests can be made");
@@ -23,13 +23,13 @@ fn folder_with_a_graph() -> PathBuf {
     folder
 }
 
-/// What `stormglass explain` shows can be run as it is, and twice with the same result.
+/// Every example in `stormglass explain` runs unchanged and deterministically.
 #[test]
 fn every_example_runs() {
     let folder = folder_with_a_graph();
-    let twice = Options {
-        twice: true,
-        ..Options::default()
+    let twice = RunOptions {
+        check_determinism: true,
+        ..RunOptions::default()
     };
     let mut count = 0;
     for (path, text) in examples() {
@@ -38,7 +38,7 @@ fn every_example_runs() {
         let file = sources.add(name, text.as_str());
         let reading = read(&sources, file, &Overrides::default(), shipped().entries());
         let errors = reading
-            .problems
+            .diagnostics
             .iter()
             .filter(|problem| problem.severity == Severity::Error);
         let errors: Vec<String> = errors
@@ -49,7 +49,7 @@ fn every_example_runs() {
         };
         let run = scenarios::run::run(&scenario, twice.clone());
         assert_eq!(run.panicked, None, "{path}\n{text}");
-        assert_eq!(run.difference, None, "{path}\n{text}");
+        assert_eq!(run.divergence, None, "{path}\n{text}");
         assert!(
             run.metrics.counters.requests > 0,
             "{path}: somebody is asked\n{text}"
@@ -59,9 +59,9 @@ fn every_example_runs() {
     assert!(count > 70, "{count} examples");
 }
 
-/// What a page shows of a scenario can be saved as a file as it is, and says what must hold.
+/// Every scenario in the guide is a valid file and has assertions.
 #[test]
-fn scenarios_of_the_guide_can_be_read() {
+fn guide_scenarios_parse() {
     let docs = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../docs");
     let mut count = 0;
     for page in fs::read_dir(docs).expect("the guide") {
@@ -75,7 +75,7 @@ fn scenarios_of_the_guide_can_be_read() {
             let reading = read(&sources, file, &Overrides::default(), shipped().entries());
             let page = page.display();
             let scenario = reading.scenario;
-            let scenario = scenario.unwrap_or_else(|| panic!("{page}: {:?}", reading.problems));
+            let scenario = scenario.unwrap_or_else(|| panic!("{page}: {:?}", reading.diagnostics));
             assert!(!scenario.expect.is_empty(), "{page}: {}", scenario.name);
             count += 1;
         }
@@ -83,7 +83,7 @@ fn scenarios_of_the_guide_can_be_read() {
     assert!(count >= 5, "{count} scenarios");
 }
 
-/// Fields whose options the library has to show, each with the words that a scenario says there.
+/// Fields whose options the library must cover, each with the keywords that a scenario uses for it.
 fn vocabulary(scenario: &Scenario) -> [(&'static str, BTreeSet<String>); 10] {
     let words = |value: &dyn std::fmt::Debug| -> BTreeSet<String> {
         let text = format!("{value:?}");
@@ -91,13 +91,13 @@ fn vocabulary(scenario: &Scenario) -> [(&'static str, BTreeSet<String>); 10] {
         text.split(word).map(str::to_owned).collect()
     };
     let links = match scenario.links {
-        Links::Built(layer) => vec![layer.promise().name()],
-        Links::Weaker(layer) => vec!["Weaker", layer.promise().name()],
-        Links::Assumed(_) => vec!["Assumed"],
+        LinkSpec::Built(layer) => vec![layer.guarantee().name()],
+        LinkSpec::Weaker(layer) => vec!["Weaker", layer.guarantee().name()],
+        LinkSpec::Assumed(_) => vec!["Assumed"],
     };
     let links = links.into_iter().map(str::to_owned).collect();
     let assumed = match scenario.links {
-        Links::Assumed(guarantee) => words(&guarantee),
+        LinkSpec::Assumed(guarantee) => words(&guarantee),
         _ => BTreeSet::new(),
     };
     let faults = || words(&scenario.faults);
@@ -115,9 +115,9 @@ fn vocabulary(scenario: &Scenario) -> [(&'static str, BTreeSet<String>); 10] {
     ]
 }
 
-/// Whatever a scenario can say, some shipped one says: every kind of fault, behaviour, trigger, link, topology and law.
+/// The library uses every kind of fault, behavior, trigger, link, topology and distribution.
 #[test]
-fn the_library_shows_all_that_the_format_can_say() {
+fn library_covers_every_format_feature() {
     let mut shown: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
     let mut fields = BTreeSet::new();
     for tested in library_runs() {
@@ -125,7 +125,7 @@ fn the_library_shows_all_that_the_format_can_say() {
         for (path, words) in vocabulary(scenario) {
             shown.entry(path).or_default().extend(words);
         }
-        // What is on only if it is written: the resolved text has it then.
+        // Opt-in features appear in the resolved text only if they are enabled.
         let resolved = &scenario.resolved();
         for field in [
             "bandwidth:",
@@ -152,7 +152,7 @@ fn the_library_shows_all_that_the_format_can_say() {
     let mut missing = Vec::new();
     for (path, words) in &shown {
         let field = docs.iter().find(|doc| doc.path == *path).expect("a field");
-        // A loss without a name is a number.
+        // The default loss model is a plain number.
         let named = field
             .options
             .iter()

@@ -9,14 +9,14 @@ use std::thread;
 
 use scenarios::testing::{Tested, is_large, runs};
 use shipped::shipped;
-use sim_core::trace::fingerprint_text;
+use sim_core::trace::format_fingerprint;
 
 pub fn library() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios")
 }
 
-/// The scenario files of the library that every test can run, in the order of their paths. The large ones belong to the
-/// release suite. All are read to know that, once for all tests.
+/// Returns the library's scenario files, sorted by path, except the large ones that belong to the release suite. The
+/// list is computed once for all tests.
 pub fn files() -> &'static [PathBuf] {
     static FILES: LazyLock<Vec<PathBuf>> = LazyLock::new(|| {
         let mut files = all_files();
@@ -26,16 +26,16 @@ pub fn files() -> &'static [PathBuf] {
     &FILES
 }
 
-/// The runs of [`files`] with all their variants, by the path of the file. They are made once, on two threads, for all tests.
+/// Returns the runs of [`files`] and their variants, by path. They are computed once for all tests, on two threads.
 pub fn runs_by_file() -> &'static BTreeMap<PathBuf, Vec<Tested>> {
     static RUNS: LazyLock<BTreeMap<PathBuf, Vec<Tested>>> = LazyLock::new(|| {
         let left = Mutex::new(files().iter());
-        let next = || left.lock().expect("nobody panics with it").next();
+        let next = || left.lock().expect("the lock is not poisoned").next();
         let some = || {
             let mut done = Vec::new();
             while let Some(file) = next() {
                 done.push((
-                    file.canonicalize().expect("it is there"),
+                    file.canonicalize().expect("the file exists"),
                     runs(shipped(), file),
                 ));
             }
@@ -51,17 +51,17 @@ pub fn runs_by_file() -> &'static BTreeMap<PathBuf, Vec<Tested>> {
     &RUNS
 }
 
-/// The same as a list.
+/// Returns the library's runs as a flat list.
 pub fn library_runs() -> impl Iterator<Item = &'static Tested> {
     runs_by_file().values().flatten()
 }
 
-/// Every scenario file of the library.
+/// Returns every scenario file in the library.
 pub fn all_files() -> Vec<PathBuf> {
     fn walk(folder: &Path, found: &mut Vec<PathBuf>) {
-        let entries = std::fs::read_dir(folder).expect("the library is there");
+        let entries = std::fs::read_dir(folder).expect("the library directory exists");
         let mut paths: Vec<PathBuf> = entries
-            .map(|entry| entry.expect("it can be read").path())
+            .map(|entry| entry.expect("the directory entry is readable").path())
             .collect();
         paths.sort();
         for path in paths {
@@ -84,7 +84,7 @@ fn fingerprints() {
     let mut table = format!("{:56} {:>8}  fingerprint\n", "scenario", "events");
     for tested in library_runs() {
         let (title, run) = (tested.title(), tested.run());
-        let fingerprint = fingerprint_text(run.fingerprint);
+        let fingerprint = format_fingerprint(run.fingerprint);
         table += &format!("{title:56} {:8}  {fingerprint}\n", run.metrics.events);
     }
     assert_golden("fingerprints", &table);
@@ -94,7 +94,7 @@ fn fingerprints() {
 #[test]
 fn one_trace_per_protocol() {
     for entry in shipped().entries() {
-        let protocol = entry.about().name;
+        let protocol = entry.info().name;
         let is_candidate = |tested: &&Tested| {
             tested.scenario().protocol_text.split('(').next() == Some(protocol)
                 && tested.run().trace.is_some()
@@ -115,7 +115,7 @@ fn assert_golden(name: &str, text: &str) {
     });
 }
 
-/// The bytes of a run do not depend on what else runs, or on which thread it does.
+/// A run does not depend on its thread or on concurrent runs.
 #[test]
 fn fingerprints_do_not_depend_on_threads() {
     let again = |first| {

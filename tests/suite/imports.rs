@@ -1,4 +1,4 @@
-//! Who may import whom: the layers of the project are what ARCHITECTURE.md says they are.
+//! Checks that dependencies follow the layering in ARCHITECTURE.md.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,7 +7,7 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// All Rust files below a folder, with their text.
+/// Returns all Rust files under a directory, with their contents.
 fn sources(folder: &Path) -> Vec<(PathBuf, String)> {
     let mut found = Vec::new();
     for entry in
@@ -24,7 +24,7 @@ fn sources(folder: &Path) -> Vec<(PathBuf, String)> {
     found
 }
 
-/// The code of a file: no comments, no documentation.
+/// Returns the code of a file without comments or documentation.
 fn code(text: &str) -> impl Iterator<Item = &str> {
     text.lines()
         .filter(|line| !line.trim_start().starts_with("//"))
@@ -42,7 +42,7 @@ fn none_says(folder: &str, words: &[&str], why: &str) {
     }
 }
 
-/// The dependencies of each crate on crates of this project.
+/// Returns the workspace dependencies of each crate.
 #[test]
 fn crates_depend_only_downwards() {
     let ours = [
@@ -129,7 +129,7 @@ fn the_kernel_never_imports_the_engine() {
 }
 
 #[test]
-fn the_reader_knows_no_word_of_the_format() {
+fn parser_contains_no_scenario_keywords() {
     none_says(
         "scenarios/src/reader",
         &["crate::format", "crate::overlay", "crate::run"],
@@ -147,7 +147,7 @@ fn the_trace_never_imports_the_engine() {
 }
 
 #[test]
-fn protocols_know_no_driver() {
+fn protocols_import_no_driver() {
     for folder in ["protocols/src", "protocols/abstractions/src"] {
         none_says(
             folder,
@@ -160,7 +160,7 @@ fn protocols_know_no_driver() {
 }
 
 #[test]
-fn only_the_command_prints() {
+fn only_the_cli_prints() {
     let words = ["println!", "print!(", "std::env", "stdout()"];
     for folder in [
         "sim-core/src",
@@ -174,7 +174,7 @@ fn only_the_command_prints() {
     ] {
         none_says(folder, &words, "a library prints nothing");
     }
-    // The tests of stable storage talk to a child.
+    // The stable storage tests communicate with a child process.
     for (path, text) in sources(&root().join("udp/src")) {
         let is_test = path.file_name().is_some_and(|name| name == "tests.rs");
         // The one environment variable, which disables the Linux-only optimizations.
@@ -187,7 +187,7 @@ fn only_the_command_prints() {
 }
 
 #[test]
-fn only_what_runs_for_real_knows_sockets() {
+fn only_real_network_code_uses_sockets() {
     for folder in [
         "sim-core/src",
         "protocols/src",

@@ -1,20 +1,20 @@
-//! Leases: what clocks and margins are good for, and mutants for the properties of a lease.
+//! Leases: the role of clocks and safety margins, and mutants for the lease properties.
 
 use protocols::lease::property::{ASKABLE, checker};
-use protocols::lease::{Demand, Lease, LeaseManager, Notice, Settings};
-use protocols::link::Assumed;
+use protocols::lease::{Indication, Lease, LeaseManager, Request, Settings};
+use protocols::link::AssumedLink;
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::{Disruptions, End, Fact, Finding, Moment, Property};
+use sim_core::kernel::property::{CheckResult, Disruptions, Moment, Observation, Property, RunEnd};
 use sim_core::kernel::time::SimTime;
-use sim_core::sim::{Fault, Outcome, Setup, Sim, Trigger};
+use sim_core::sim::{Fault, Setup, Sim, SimOutcome, Trigger};
 
-/// How a layer above an honest lease misbehaves.
+/// A bug injected by a layer above a correct lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Bug {
     None,
-    /// The clock of node 1 goes at so many percent of its speed: it takes that much more time for what it counts.
+    /// The clock of node 1 runs at this percentage of its normal rate, which stretches its timers.
     SlowClock(u64),
-    /// Node 2 never says that it holds the lease.
+    /// Node 2 never reports that it holds the lease.
     MissesAGrant,
 }
 
@@ -38,23 +38,23 @@ impl Protocol for Mutant {
     }
 }
 
-/// A term of 100 ms with a margin of 10, on a clock of this speed in percent.
+/// Returns a lease with a 100 ms term and a 10 ms margin, on a clock with the given rate in percent.
 fn settings(percent: u64) -> Settings {
-    let ms = |ms: u64| Span::from_nanos(ms * 1_000_000 * 100 / percent);
+    let ms = |ms: u64| SimDuration::from_nanos(ms * 1_000_000 * 100 / percent);
     Settings {
         manager: NodeId(0),
         term: ms(100),
         margin: ms(10),
-        queue_max: 4,
-        by_wall_clock: false,
+        max_queue_length: 4,
+        use_wall_clock: false,
         checks_owner: true,
     }
 }
 
-/// Runs four processes that ask for the lease at these milliseconds; the names of the properties that are violated.
-fn run(bug: Bug, crash: Option<Fault>, asks: &[(u64, u32)]) -> (Vec<&'static str>, Outcome) {
+/// Runs four processes that request the lease at the given times in ms. Returns the violated properties.
+fn run(bug: Bug, crash: Option<Fault>, asks: &[(u64, u32)]) -> (Vec<&'static str>, SimOutcome) {
     let mut setup = Setup::new(4, 1);
-    setup.counted = 1;
+    setup.counted_faults = 1;
     setup.faults.extend(crash);
     let mut sim = Sim::new(setup, |node| {
         let speed = match bug {
@@ -63,19 +63,23 @@ fn run(bug: Bug, crash: Option<Fault>, asks: &[(u64, u32)]) -> (Vec<&'static str
         };
         Mutant(bug)
             .over(LeaseManager::new(settings(speed)))
-            .over(Assumed::<_, Perfect>::new())
+            .over(AssumedLink::<_, Perfect>::new())
     });
     for (at, node) in asks {
-        sim.request(Span::from_millis(*at), NodeId(*node), Demand::Acquire);
+        sim.request(
+            SimDuration::from_millis(*at),
+            NodeId(*node),
+            Request::Acquire,
+        );
     }
     for about in ASKABLE {
         let property = checker(about.name).expect("it is a property of the port");
-        sim.watch(property, Span::from_secs(1));
+        sim.watch(property, SimDuration::from_secs(1));
     }
     let outcome = sim.run();
     let verdicts = ASKABLE.iter().zip(&outcome.verdicts);
     let violated = verdicts
-        .filter(|(_, verdict)| matches!(verdict.finding, Finding::Violated(_)))
+        .filter(|(_, verdict)| matches!(verdict.result, CheckResult::Violated(_)))
         .map(|(about, _)| about.name)
         .collect();
     (violated, outcome)
@@ -88,16 +92,17 @@ fn violated(bug: Bug) -> Vec<&'static str> {
 }
 
 #[test]
-fn everybody_has_its_turn() {
+fn every_requester_gets_the_lease() {
     let (violated, outcome) = run(Bug::None, None, &ASKS);
     assert_eq!(violated, [""; 0]);
     assert_eq!(outcome.marks["lease_ran_out"].count, 4);
     assert_eq!(outcome.counters.indications, 8, "acquired and expired");
-    // Two for node 1, four for each that waited; what the manager tells itself is no message.
+    // Two messages for node 1 and four for each node that waited. The manager's self-sends do not count.
     assert_eq!(outcome.counters.messages, 10);
 }
 
-/// A clock that is slower than the margin allows lets its process hold on after the manager has called the next.
+/// If a clock is slower than the margin allows, its process still holds the lease after the manager grants it to the
+/// next.
 #[test]
 fn each_mutant_is_caught_by_exactly_its_property() {
     assert_eq!(violated(Bug::SlowClock(92)), [""; 0], "within the margin");
@@ -105,17 +110,17 @@ fn each_mutant_is_caught_by_exactly_its_property() {
     assert_eq!(violated(Bug::MissesAGrant), ["eventual_grant"]);
 }
 
-/// The manager needs no word from a holder that has crashed, but everybody needs the manager.
+/// The manager makes progress without a crashed holder, but no process makes progress without the manager.
 #[test]
-fn a_crash_of_a_holder_costs_a_term_and_that_of_the_manager_all() {
-    let crash = |node| Fault::crash(0, NodeId(node), Trigger::At(Span::from_millis(20)));
+fn holder_crash_costs_one_term_and_manager_crash_blocks() {
+    let crash = |node| Fault::crash(0, NodeId(node), Trigger::At(SimDuration::from_millis(20)));
     assert_eq!(run(Bug::None, Some(crash(1)), &ASKS).0, [""; 0]);
     assert_eq!(run(Bug::None, Some(crash(2)), &ASKS).0, [""; 0], "waits");
     let (violated, _) = run(Bug::None, Some(crash(0)), &ASKS);
     assert_eq!(violated, ["eventual_grant"]);
 }
 
-/// Feeds facts to a checker; a millisecond is a moment.
+/// Feeds observations to a checker, with times in milliseconds.
 struct Harness(Box<dyn Property<Lease>>);
 
 impl Harness {
@@ -123,45 +128,45 @@ impl Harness {
         Harness(checker(name).expect("it is a property of a lease"))
     }
 
-    fn see(&mut self, at: u64, fact: &Fact<'_, Lease>) -> bool {
+    fn see(&mut self, at: u64, fact: &Observation<'_, Lease>) -> bool {
         let at_ns = SimTime::from_nanos(at * 1_000_000);
         let moment = Moment {
             at: at_ns,
             event: at,
         };
-        self.0.see(moment, fact).is_ok()
+        self.0.observe(moment, fact).is_ok()
     }
 
     fn ask(&mut self, at: u64, node: u32) -> bool {
-        self.see(at, &Fact::Requested(NodeId(node), &Demand::Acquire))
+        self.see(at, &Observation::Requested(NodeId(node), &Request::Acquire))
     }
 
-    fn say(&mut self, at: u64, node: u32, notice: Notice) -> bool {
-        self.see(at, &Fact::Indicated(NodeId(node), &notice))
+    fn say(&mut self, at: u64, node: u32, notice: Indication) -> bool {
+        self.see(at, &Observation::Indicated(NodeId(node), &notice))
     }
 
     fn end(&mut self, at: u64, last_repair: u64) -> &'static str {
         let ms = |ms: u64| SimTime::from_nanos(ms * 1_000_000);
-        let finding = self.0.finish(&End {
+        let finding = self.0.finish(&RunEnd {
             at: ms(at),
             complete: true,
-            quiet_since: None,
-            within: Span::from_millis(10),
+            idle_since: None,
+            within: SimDuration::from_millis(10),
             disruptions: Disruptions::between(SimTime::ZERO, ms(last_repair)),
         });
         match finding {
-            Finding::Held(_) => "held",
-            Finding::Violated(_) => "violated",
-            Finding::Pending(_) => "pending",
-            Finding::NotExercised => "not exercised",
-            Finding::Measured(_) => "measured",
+            CheckResult::Held(_) => "held",
+            CheckResult::Violated(_) => "violated",
+            CheckResult::Pending(_) => "pending",
+            CheckResult::NotExercised => "not exercised",
+            CheckResult::Measured(_) => "measured",
         }
     }
 }
 
 #[test]
-fn one_holder_must_be_gone_before_the_next() {
-    use Notice::{Acquired, Expired, Released};
+fn holders_must_not_overlap() {
+    use Indication::{Acquired, Expired, Released};
     let held = || {
         let mut harness = Harness::of("mutual_exclusion");
         assert!(harness.say(1, 1, Acquired));
@@ -172,7 +177,10 @@ fn one_holder_must_be_gone_before_the_next() {
         let mut harness = held();
         assert!(harness.say(2, 1, end) && harness.say(2, 2, Acquired));
     }
-    for fact in [Fact::Crashed(NodeId(1)), Fact::Failed(NodeId(1))] {
+    for fact in [
+        Observation::Crashed(NodeId(1)),
+        Observation::Byzantine(NodeId(1)),
+    ] {
         let mut harness = held();
         assert!(harness.see(2, &fact) && harness.say(2, 2, Acquired));
     }
@@ -181,7 +189,7 @@ fn one_holder_must_be_gone_before_the_next() {
 }
 
 #[test]
-fn a_wish_is_a_debt_until_it_is_granted_or_given_up() {
+fn request_is_pending_until_granted_or_abandoned() {
     let asked = || {
         let mut harness = Harness::of("eventual_grant");
         harness.ask(1, 1);
@@ -189,7 +197,7 @@ fn a_wish_is_a_debt_until_it_is_granted_or_given_up() {
     };
     let granted = |at| {
         let mut harness = asked();
-        harness.say(at, 1, Notice::Acquired);
+        harness.say(at, 1, Indication::Acquired);
         harness
     };
     assert_eq!(asked().end(10, 0), "pending");
@@ -199,19 +207,22 @@ fn a_wish_is_a_debt_until_it_is_granted_or_given_up() {
     assert_eq!(granted(12).end(50, 0), "violated", "too late");
     assert_eq!(granted(12).end(50, 5), "held");
     let mut repaired = asked();
-    repaired.see(2, &Fact::Disrupted(SimTime::from_nanos(5_000_000)));
-    repaired.say(16, 1, Notice::Acquired);
+    repaired.see(2, &Observation::Disrupted(SimTime::from_nanos(5_000_000)));
+    repaired.say(16, 1, Indication::Acquired);
     assert_eq!(repaired.end(50, 5), "violated", "too late even so");
     let mut given_up = asked();
-    given_up.see(2, &Fact::Requested(NodeId(1), &Demand::Release));
+    given_up.see(2, &Observation::Requested(NodeId(1), &Request::Release));
     assert_eq!(given_up.end(50, 0), "not exercised");
     let mut holds = granted(2);
     holds.ask(3, 1);
     assert_eq!(holds.end(50, 0), "held", "it holds already");
-    holds.say(4, 1, Notice::Expired);
+    holds.say(4, 1, Indication::Expired);
     holds.ask(5, 1);
     assert_eq!(holds.end(50, 0), "violated");
-    for fact in [Fact::Crashed(NodeId(1)), Fact::Failed(NodeId(1))] {
+    for fact in [
+        Observation::Crashed(NodeId(1)),
+        Observation::Byzantine(NodeId(1)),
+    ] {
         let mut gone = asked();
         gone.see(2, &fact);
         assert_eq!(gone.end(50, 0), "not exercised");

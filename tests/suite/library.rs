@@ -1,4 +1,4 @@
-//! The scenario library: every file says what to look at, and what it resolves to is the same run.
+//! The scenario library: every file is documented, and its resolved form gives the same run.
 
 use std::fs;
 
@@ -7,14 +7,14 @@ use std::sync::Mutex;
 use std::thread;
 
 use scenarios::format::{Overrides, Scenario, Sources, read};
-use scenarios::run::{Options, Verdict};
+use scenarios::run::{RunOptions, Verdict};
 use shipped::shipped;
 
 use crate::golden::{all_files, library_runs, runs_by_file};
 
-/// Whoever opens a file reads first what it is about and what to look at.
+/// Every file starts with a description and a `Look at:` line.
 #[test]
-fn every_scenario_says_what_to_look_at() {
+fn every_scenario_has_description_and_look_at_line() {
     for file in all_files() {
         let text = fs::read_to_string(&file).expect("it can be read");
         let header: String = text
@@ -43,7 +43,7 @@ fn the_resolved_scenario_gives_the_same_run() {
                 continue;
             }
             let mut sources = Sources::new();
-            // Beside the file, for the paths in it are relative.
+            // Use the same directory, because paths in the file are relative.
             let place = file.with_file_name("resolved.ron").display().to_string();
             let resolved = sources.add(place, tested.scenario().resolved());
             let reading = read(
@@ -54,14 +54,14 @@ fn the_resolved_scenario_gives_the_same_run() {
             );
             let again = reading
                 .scenario
-                .unwrap_or_else(|| panic!("{}: {:?}", tested.title(), reading.problems));
+                .unwrap_or_else(|| panic!("{}: {:?}", tested.title(), reading.diagnostics));
             assert_eq!(
                 again.resolved(),
                 tested.scenario().resolved(),
                 "{}",
                 tested.title()
             );
-            let same = scenarios::run::run(&again, Options::default());
+            let same = scenarios::run::run(&again, RunOptions::default());
             assert_eq!(
                 same.fingerprint,
                 tested.run().fingerprint,
@@ -72,11 +72,11 @@ fn the_resolved_scenario_gives_the_same_run() {
     }
 }
 
-/// Whatever is sent is of a kind that an expectation may name: those are read off the types of messages.
+/// Assertions can name every kind of message that is sent. The kinds are derived from the message types.
 #[test]
-fn every_kind_that_is_sent_is_known_before() {
+fn every_sent_message_kind_is_declared() {
     for tested in library_runs() {
-        let known = tested.scenario().protocol.kinds();
+        let known = tested.scenario().protocol.message_kinds();
         let known = known.unwrap_or_else(|| panic!("{}", tested.title()));
         for (kind, _) in tested.run().metrics.counters.kinds.iter() {
             assert!(
@@ -88,7 +88,7 @@ fn every_kind_that_is_sent_is_known_before() {
     }
 }
 
-/// The scenario of a file, or a variant of it, with another seed.
+/// Returns the scenario of a file, or one of its variants, with another seed.
 pub fn with_seed(file: &Path, variant: Option<&str>, seed: u64) -> Scenario {
     let mut sources = Sources::new();
     let text = fs::read_to_string(file).expect("it can be read");
@@ -100,13 +100,13 @@ pub fn with_seed(file: &Path, variant: Option<&str>, seed: u64) -> Scenario {
     };
     let reading = read(&sources, source, &overrides, shipped().entries());
     let scenario = reading.scenario;
-    scenario.unwrap_or_else(|| panic!("{}: {:?}", file.display(), reading.problems))
+    scenario.unwrap_or_else(|| panic!("{}: {:?}", file.display(), reading.diagnostics))
 }
 
-/// They are about looking for the few seeds that fail.
+/// Scenarios that demonstrate searching for rare failing seeds.
 const SOUGHT: [&str; 2] = ["wrong-moment", "mistakes"];
 
-/// What a file says about a run must not hang on its seed. Short runs get 200 seeds, long ones 5.
+/// A scenario's assertions must not depend on its seed. Short runs get 200 seeds, long ones 5.
 #[test]
 #[ignore = "minutes: cargo test --release -p stormglass-tests --test suite -- --ignored every_scenario_holds"]
 fn every_scenario_holds_for_200_seeds() {
@@ -131,7 +131,8 @@ fn every_scenario_holds_for_200_seeds() {
                 200
             };
             let fails = |seed: &u64| {
-                let run = scenarios::run::run(&with_seed(file, variant, *seed), Options::default());
+                let run =
+                    scenarios::run::run(&with_seed(file, variant, *seed), RunOptions::default());
                 run.verdict != Verdict::Pass
             };
             let failed: Vec<u64> = (1..=seeds).filter(fails).collect();

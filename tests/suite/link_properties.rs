@@ -1,35 +1,39 @@
-//! Properties of links: a broken link is caught by exactly the property that it breaks, and the checkers keep their books.
+//! Link properties: each mutant violates exactly the expected property, and the checkers track obligations correctly.
 
 use std::fmt;
 use std::marker::PhantomData;
 
-use protocols::link::property::{OFTEN, Promises, askable, checker};
-use protocols::link::{Assumed, AuthenticFairLoss, Retransmit, StubbornLink, Stubbornness, Until};
+use protocols::link::property::{MIN_SENDS, Promises, askable, checker};
+use protocols::link::{
+    AssumedLink, AuthenticFairLoss, Retransmit, RetransmitUntil, StubbornConfig, StubbornLink,
+};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::{About, Disruptions, End, Fact, Finding, Moment, Property};
+use sim_core::kernel::property::{
+    CheckResult, Disruptions, Moment, Observation, Property, PropertyInfo, RunEnd,
+};
 use sim_core::kernel::random::Delay;
 use sim_core::kernel::time::SimTime;
-use sim_core::sim::{Job, Repeat, Setup, Sim, Verdict};
+use sim_core::sim::{Job, PropertyVerdict, Repeat, Setup, Sim};
 
-/// How a layer above an honest link misbehaves in node 1.
+/// A bug that a layer above a correct link injects on node 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Bug {
     None,
     /// Delivers nothing.
     Deaf,
-    /// Says what it last heard again and again.
+    /// Redelivers the last message indefinitely.
     Echoes,
-    /// Says nothing twice, or more often than that.
+    /// Never delivers a message more than once.
     TiresOfIt,
-    /// Swallows an 8.
+    /// Drops payload 8.
     LosesOne,
-    /// Delivers an 8 twice.
+    /// Delivers payload 8 twice.
     DeliversTwice,
-    /// Delivers an 8 after a 9.
+    /// Delivers payload 8 after payload 9.
     Swaps,
-    /// Delivers what nobody has sent.
+    /// Delivers a message that was never sent.
     Invents,
 }
 
@@ -54,7 +58,7 @@ impl<Q: Guarantee> Protocol for Mutant<Q> {
             Event::Indication(said) => fx.indicate(said),
             Event::Timer(tag) => {
                 fx.indicate(self.heard[0].clone());
-                fx.arm(tag, Span::from_millis(10));
+                fx.arm(tag, SimDuration::from_millis(10));
             }
         }
     }
@@ -68,7 +72,7 @@ impl<Q: Guarantee> Mutant<Q> {
             (Bug::Deaf, _) | (Bug::LosesOne | Bug::Swaps, 8) => (),
             (Bug::TiresOfIt, _) if known > 200 => (),
             (Bug::Echoes, _) => {
-                fx.arm('e', Span::from_millis(10));
+                fx.arm('e', SimDuration::from_millis(10));
                 fx.indicate(said);
             }
             (Bug::DeliversTwice, 8) => {
@@ -91,7 +95,8 @@ impl<Q: Guarantee> Mutant<Q> {
     }
 }
 
-/// The names of the promised properties that a run breaks: one message more often than often, then two that differ.
+/// Returns the guaranteed properties that a run violates. The run sends one message very many times, then two distinct
+/// ones.
 fn violated<Q: Promises, P: Node<Offers = Link<u8, Q>>>(
     setup: Setup,
     program: impl Fn() -> P,
@@ -102,28 +107,28 @@ fn violated<Q: Promises, P: Node<Offers = Link<u8, Q>>>(
         to: Group::All,
         msg,
     };
-    let (at, every) = (Span::from_millis(1), Span::from_millis(1));
-    let until = at.saturating_add(every.saturating_mul(u64::from(OFTEN)));
-    sim.job(Job {
+    let (at, every) = (SimDuration::from_millis(1), SimDuration::from_millis(1));
+    let until = at.saturating_add(every.saturating_mul(u64::from(MIN_SENDS)));
+    sim.add_job(Job {
         at,
-        repeat: Some(Repeat::period(every, until)),
+        repeat: Some(Repeat::periodic(every, until)),
         nodes: vec![NodeId(0)],
         request: send(7),
-        again: |first, _| first.clone(),
+        nth_request: |first, _| first.clone(),
     });
     for (at, msg) in [(500, 8), (501, 9)] {
-        sim.request(Span::from_millis(at), NodeId(0), send(msg));
+        sim.request(SimDuration::from_millis(at), NodeId(0), send(msg));
     }
-    let (overlay, second) = (Overlay::complete(nodes), Span::from_secs(1));
+    let (overlay, second) = (Overlay::complete(nodes), SimDuration::from_secs(1));
     for about in Q::PROMISED {
         let property = checker::<u8, Q>(about.name, &overlay).expect("it is promised");
         sim.watch(property, second);
     }
     let verdicts = sim.run().verdicts;
     let found = Q::PROMISED.iter().zip(verdicts);
-    let broken = |(about, verdict): (&About, Verdict)| match verdict.finding {
-        Finding::Violated(_) => Some(about.name),
-        Finding::Held(_) => None,
+    let broken = |(about, verdict): (&PropertyInfo, PropertyVerdict)| match verdict.result {
+        CheckResult::Violated(_) => Some(about.name),
+        CheckResult::Held(_) => None,
         other => panic!("{}: {other:?}", about.name),
     };
     found.filter_map(broken).collect()
@@ -131,7 +136,7 @@ fn violated<Q: Promises, P: Node<Offers = Link<u8, Q>>>(
 
 fn three_seconds() -> Setup {
     let mut setup = Setup::new(3, 1);
-    setup.limits.at = Span::from_secs(3);
+    setup.limits.max_time = SimDuration::from_secs(3);
     setup
 }
 
@@ -143,16 +148,18 @@ fn mutant<Q>(bug: Bug) -> Mutant<Q> {
     }
 }
 
-/// Over a network that keeps the promise by itself.
+/// Uses a network that provides the guarantee by itself.
 fn caught<Q: Promises>(bug: Bug) -> Vec<&'static str> {
-    violated::<Q, _>(three_seconds(), || mutant::<Q>(bug).over(Assumed::new()))
+    violated::<Q, _>(three_seconds(), || {
+        mutant::<Q>(bug).over(AssumedLink::new())
+    })
 }
 
 fn caught_over_stubborn(bug: Bug) -> Vec<&'static str> {
-    let config = Stubbornness {
-        every: Span::from_millis(100),
-        until: Until::Forever,
-        most: 1_000,
+    let config = StubbornConfig {
+        interval: SimDuration::from_millis(100),
+        until: RetransmitUntil::Forever,
+        max_messages: 1_000,
     };
     violated(three_seconds(), || {
         mutant(bug).over(StubbornLink::new(config))
@@ -160,13 +167,13 @@ fn caught_over_stubborn(bug: Bug) -> Vec<&'static str> {
 }
 
 #[test]
-fn the_honest_link_is_caught_by_nothing() {
+fn correct_link_violates_no_property() {
     assert_eq!(caught::<FairLoss>(Bug::None), [""; 0]);
     assert_eq!(caught::<AuthenticFairLoss>(Bug::None), [""; 0]);
     assert_eq!(caught::<Perfect>(Bug::None), [""; 0]);
     assert_eq!(caught::<Logged>(Bug::None), [""; 0]);
     assert_eq!(caught::<Fifo>(Bug::None), [""; 0]);
-    assert_eq!(caught::<Authentic>(Bug::None), [""; 0]);
+    assert_eq!(caught::<Authenticated>(Bug::None), [""; 0]);
     assert_eq!(caught_over_stubborn(Bug::None), [""; 0]);
 }
 
@@ -186,19 +193,19 @@ fn each_mutant_is_caught_by_exactly_its_property() {
         "it promises no order"
     );
     assert_eq!(caught::<Fifo>(Bug::Swaps), ["fifo_delivery"]);
-    assert_eq!(caught::<Authentic>(Bug::Invents), ["authenticity"]);
+    assert_eq!(caught::<Authenticated>(Bug::Invents), ["authenticity"]);
 }
 
-/// A fair-loss link may lose one; a stubborn link that stops is no stubborn link.
+/// A fair-loss link may lose a message, but a stubborn link must not stop redelivering.
 #[test]
-fn weaker_links_may_do_more() {
+fn weaker_links_allow_more_behaviors() {
     assert_eq!(caught::<FairLoss>(Bug::LosesOne), [""; 0]);
     assert_eq!(caught::<FairLoss>(Bug::DeliversTwice), [""; 0]);
     assert_eq!(caught::<Stubborn>(Bug::None), ["stubborn_delivery"]);
 }
 
-/// What a well-known library's ordered link does: it acknowledges everything, and passes on only what comes after all that
-/// it has passed on before. Whatever is overtaken is lost, and its sender believes that it arrived.
+/// A model of a well-known library's ordered link. It acknowledges every message but delivers only those newer than all
+/// earlier deliveries. An overtaken message is lost although it was acknowledged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct AcknowledgesAndDrops {
     next: u32,
@@ -226,7 +233,7 @@ impl Protocol for AcknowledgesAndDrops {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(_) => fx.arm(Retransmit, Span::from_millis(200)),
+            Event::Boot(_) => fx.arm(Retransmit, SimDuration::from_millis(200)),
             Event::Request(Transmit { msg, .. }) => {
                 self.next += 1;
                 let number = self.next;
@@ -252,7 +259,7 @@ impl Protocol for AcknowledgesAndDrops {
                 for (to, msg) in &self.unacked {
                     fx.send(*to, *msg);
                 }
-                fx.arm(Retransmit, Span::from_millis(200));
+                fx.arm(Retransmit, SimDuration::from_millis(200));
             }
         }
     }
@@ -266,15 +273,15 @@ fn a_link_that_acknowledges_and_drops_what_was_overtaken_is_caught() {
         [""; 0],
         "nothing is overtaken"
     );
-    let (min, max) = (Span::from_millis(1), Span::from_millis(50));
-    setup.network.law.latency = Delay::Uniform { min, max }.sampler().unwrap();
+    let (min, max) = (SimDuration::from_millis(1), SimDuration::from_millis(50));
+    setup.network.default_channel.latency = Delay::Uniform { min, max }.sampler().unwrap();
     assert_eq!(
         violated(setup, AcknowledgesAndDrops::default),
         ["reliable_delivery"]
     );
 }
 
-/// Feeds facts to a checker and asks for its finding.
+/// Feeds observations to a checker and queries its result.
 struct Harness<Q: Promises> {
     property: Box<dyn Property<Link<u8, Q>>>,
     event: u64,
@@ -294,61 +301,67 @@ impl<Q: Promises> Harness<Q> {
         }
     }
 
-    fn see(&mut self, at: u64, fact: &Fact<'_, Link<u8, Q>>) -> &mut Self {
+    fn see(&mut self, at: u64, fact: &Observation<'_, Link<u8, Q>>) -> &mut Self {
         self.event += 1;
         let moment = Moment {
             at: ms(at),
             event: self.event,
         };
-        self.broken |= self.property.see(moment, fact).is_err();
+        self.broken |= self.property.observe(moment, fact).is_err();
         self
     }
 
     /// Node 0 sends to node 1.
     fn send(&mut self, at: u64, msg: u8) -> &mut Self {
         let to = Group::One(NodeId(1));
-        self.see(at, &Fact::Requested(NodeId(0), &Transmit { to, msg }))
+        self.see(
+            at,
+            &Observation::Requested(NodeId(0), &Transmit { to, msg }),
+        )
     }
 
     /// Node 1 delivers from node 0.
     fn deliver(&mut self, at: u64, msg: u8) -> &mut Self {
         let from = NodeId(0);
-        self.see(at, &Fact::Indicated(NodeId(1), &Arrival { from, msg }))
+        self.see(
+            at,
+            &Observation::Indicated(NodeId(1), &Arrival { from, msg }),
+        )
     }
 
     fn crash(&mut self, at: u64, node: u32) -> &mut Self {
-        self.see(at, &Fact::Crashed(NodeId(node)))
+        self.see(at, &Observation::Crashed(NodeId(node)))
     }
 
     fn recover(&mut self, at: u64, node: u32) -> &mut Self {
-        self.see(at, &Fact::Recovered(NodeId(node)))
+        self.see(at, &Observation::Recovered(NodeId(node)))
     }
 
-    /// The finding of a run that ended at `at`, with a bound of 10 ms.
+    /// Returns the result for a run that ended at `at`, with a bound of 10 ms.
     fn end(&mut self, at: u64, quiet: bool) -> &'static str {
         if self.broken {
             return "violated";
         }
-        let end = End {
+        let end = RunEnd {
             at: ms(at),
             complete: true,
-            quiet_since: quiet.then_some(ms(at)),
-            within: Span::from_millis(10),
+            idle_since: quiet.then_some(ms(at)),
+            within: SimDuration::from_millis(10),
             disruptions: Disruptions::new(),
         };
         match self.property.finish(&end) {
-            Finding::Held(_) => "held",
-            Finding::Violated(_) => "violated",
-            Finding::Pending(_) => "pending",
-            Finding::NotExercised => "not exercised",
-            Finding::Measured(_) => "measured",
+            CheckResult::Held(_) => "held",
+            CheckResult::Violated(_) => "violated",
+            CheckResult::Pending(_) => "pending",
+            CheckResult::NotExercised => "not exercised",
+            CheckResult::Measured(_) => "measured",
         }
     }
 }
 
-/// What a log says again in the instant of a recovery is no second delivery; in any later instant it is.
+/// Log replay at the instant of recovery is not a duplicate delivery, but a later replay is.
 #[test]
-fn a_log_that_is_read_again_is_no_duplicate() {
+fn log_replay_is_not_a_duplicate() {
     let case = |again: u64| {
         let mut harness = Harness::<Logged>::of("no_duplication");
         harness.send(1, 7).deliver(2, 7).crash(3, 1).recover(5, 1);
@@ -357,9 +370,9 @@ fn a_log_that_is_read_again_is_no_duplicate() {
     assert_eq!((case(5), case(6)), ("held", "violated"));
 }
 
-/// A crash between the write and the indication: what the log says then is the first and only delivery.
+/// After a crash between the write and the indication, the log replay is the first and only delivery.
 #[test]
-fn what_only_the_log_says_counts_once() {
+fn delivery_only_by_log_replay_counts_once() {
     for (name, once, twice) in [
         ("no_duplication", "held", "violated"),
         ("reliable_delivery", "held", "held"),
@@ -371,9 +384,9 @@ fn what_only_the_log_says_counts_once() {
     }
 }
 
-/// Whoever recovers is correct again; a logged link promises for senders that never crashed.
+/// A recovered process is correct again. A logged link guarantees delivery only for senders that never crashed.
 #[test]
-fn crashes_free_of_debts_and_recoveries_do_not() {
+fn only_permanent_crashes_cancel_obligations() {
     let finding = |node: u32, recovers: bool, logged: bool| {
         fn run<Q: Promises>(node: u32, recovers: bool) -> &'static str {
             let mut harness = Harness::<Q>::of("reliable_delivery");
@@ -397,7 +410,7 @@ fn crashes_free_of_debts_and_recoveries_do_not() {
 }
 
 #[test]
-fn reliable_delivery_counts_what_looks_alike_and_looks_at_the_clock() {
+fn reliable_delivery_counts_identical_messages_and_checks_deadline() {
     let mut harness = Harness::<Perfect>::of("reliable_delivery");
     harness.send(1, 7).send(2, 7).deliver(3, 7);
     assert_eq!(
@@ -414,9 +427,9 @@ fn reliable_delivery_counts_what_looks_alike_and_looks_at_the_clock() {
     );
 }
 
-/// A gap breaks the order between processes that stay up. Once one has crashed, only what comes too late does.
+/// A gap violates FIFO order between processes that stay up. After a crash, only a late delivery does.
 #[test]
-fn order_is_judged_by_lives() {
+fn order_is_checked_per_incarnation() {
     let mut harness = Harness::<Fifo>::of("fifo_delivery");
     harness.send(1, 7).send(2, 8).deliver(3, 8);
     assert_eq!(harness.end(9, true), "violated", "7 is missing");
@@ -439,29 +452,31 @@ fn order_is_judged_by_lives() {
     );
 }
 
-/// Nobody answers for a liar; in the name of all others nobody may speak.
+/// Messages attributed to a Byzantine process are exempt. No other process may be impersonated.
 #[test]
-fn authenticity_protects_those_who_follow_their_algorithm() {
+fn authenticity_protects_non_byzantine_senders() {
     for (name, liar) in [
         ("authenticity", "not exercised"),
         ("no_creation", "violated"),
     ] {
-        let mut harness = Harness::<Authentic>::of(name);
+        let mut harness = Harness::<Authenticated>::of(name);
         assert_eq!(
             harness
-                .see(1, &Fact::Failed(NodeId(0)))
+                .see(1, &Observation::Byzantine(NodeId(0)))
                 .deliver(2, 7)
                 .end(9, true),
             liar
         );
-        let mut harness = Harness::<Authentic>::of(name);
+        let mut harness = Harness::<Authenticated>::of(name);
         assert_eq!(
             harness.crash(1, 0).deliver(2, 7).end(9, true),
             "violated",
             "{name}"
         );
-        let mut harness = Harness::<Authentic>::of(name);
-        harness.see(1, &Fact::Failed(NodeId(1))).deliver(2, 7);
+        let mut harness = Harness::<Authenticated>::of(name);
+        harness
+            .see(1, &Observation::Byzantine(NodeId(1)))
+            .deliver(2, 7);
         assert_eq!(
             harness.end(9, true),
             "not exercised",
@@ -470,17 +485,17 @@ fn authenticity_protects_those_who_follow_their_algorithm() {
     }
 }
 
-/// What was sent before a repair says nothing about the link after it.
+/// Messages sent before a repair do not count toward the link's behavior after it.
 #[test]
 fn fair_loss_counts_from_the_last_repair() {
     let mut harness = Harness::<FairLoss>::of("fair_loss");
-    for at in 0..u64::from(OFTEN) - 1 {
+    for at in 0..u64::from(MIN_SENDS) - 1 {
         harness.send(at, 7);
     }
     assert_eq!(harness.end(500, true), "not exercised");
-    harness.see(120, &Fact::Healed).send(121, 7);
+    harness.see(120, &Observation::Healed).send(121, 7);
     assert_eq!(harness.end(500, true), "not exercised");
-    for at in 0..u64::from(OFTEN) {
+    for at in 0..u64::from(MIN_SENDS) {
         harness.send(200 + at, 7);
     }
     assert_eq!(
@@ -491,7 +506,7 @@ fn fair_loss_counts_from_the_last_repair() {
 }
 
 #[test]
-fn stubborn_delivery_wants_it_twice_and_to_the_end() {
+fn stubborn_delivery_requires_redelivery_until_run_ends() {
     let mut harness = Harness::<Stubborn>::of("stubborn_delivery");
     assert_eq!(harness.send(1, 7).end(5, false), "pending");
     assert_eq!(harness.deliver(2, 7).end(12, false), "violated", "once");
@@ -501,7 +516,7 @@ fn stubborn_delivery_wants_it_twice_and_to_the_end() {
 }
 
 #[test]
-fn copies_die_out_in_time() {
+fn duplication_must_stop_within_bound() {
     let mut harness = Harness::<FairLoss>::of("finite_duplication");
     harness.send(1, 7).deliver(2, 7);
     assert_eq!(
@@ -517,9 +532,9 @@ fn copies_die_out_in_time() {
     );
 }
 
-/// Every promise of a guarantee has a checker, and a number in the literature.
+/// Every guaranteed property has a checker and a label from the literature.
 #[test]
-fn every_promise_can_be_checked() {
+fn every_guaranteed_property_has_a_checker() {
     fn all<Q: Promises>() {
         assert_eq!(askable::<Q>().count(), 8);
         for about in askable::<Q>() {
@@ -529,7 +544,7 @@ fn every_promise_can_be_checked() {
                 "{}",
                 about.name
             );
-            assert!(!about.number.is_empty() && about.meaning.ends_with('.'));
+            assert!(!about.number.is_empty() && about.description.ends_with('.'));
         }
         assert!(checker::<u8, Q>("agreement", &Overlay::complete(3)).is_none());
     }
@@ -539,12 +554,12 @@ fn every_promise_can_be_checked() {
     all::<Perfect>();
     all::<Logged>();
     all::<Fifo>();
-    all::<Authentic>();
+    all::<Authenticated>();
 }
 
-/// One message from one process to another is in any order.
+/// A single message satisfies every ordering.
 #[test]
-fn a_single_message_is_in_any_order() {
+fn single_message_satisfies_any_order() {
     let mut harness = Harness::<Fifo>::of("fifo_delivery");
     assert_eq!(
         harness.send(1, 7).deliver(3, 7).end(9, true),

@@ -1,28 +1,31 @@
-//! The engine in real time, with a clock that is never late and a network that loses nothing: the same as a simulation.
+//! With a perfect clock and a lossless network, the real-time engine behaves like the simulation.
 
 use std::collections::BTreeSet;
 
 use scenarios::format::Scenario;
-use scenarios::run::{PartRun, Run, Status, Witnessed, conclude, keys_of_seed, out_of_reach};
+use scenarios::run::{
+    AssertionStatus, PartRun, Run, SharedHistory, evaluate_outcome, keys_from_seed,
+    real_time_limitations,
+};
 use scenarios::testing::Tested;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimTime;
-use sim_core::sim::{AnyEngine, Ended, Life, Outcome, Output, Part};
+use sim_core::sim::{AnyEngine, BootState, InstanceConfig, Output, SimOutcome, StopReason};
 
 use crate::golden::library_runs;
 
-/// Runs parts of a cluster side by side and carries their messages. Gives what came of the whole.
-fn carry(scenario: &Scenario, parts: Vec<Part>) -> Outcome {
+/// Runs parts of a cluster side by side and routes messages between them. Returns the combined result.
+fn carry(scenario: &Scenario, parts: Vec<InstanceConfig>) -> SimOutcome {
     let homes: Vec<BTreeSet<NodeId>> = parts.iter().map(|part| part.here.clone()).collect();
-    let witnesses: Vec<Witnessed> = parts.iter().map(|_| Witnessed::default()).collect();
-    let host = |(part, witness): (Part, &Witnessed)| {
-        let keys = keys_of_seed(scenario.seed);
-        scenarios::run::live(scenario, part, keys, Some(Witnessed::clone(witness)))
+    let witnesses: Vec<SharedHistory> = parts.iter().map(|_| SharedHistory::default()).collect();
+    let host = |(part, witness): (InstanceConfig, &SharedHistory)| {
+        let keys = keys_from_seed(scenario.seed);
+        scenarios::run::real_time_engine(scenario, part, keys, Some(SharedHistory::clone(witness)))
     };
     let mut parts: Vec<Box<AnyEngine<'static>>> =
         parts.into_iter().zip(&witnesses).map(host).collect();
     for (part, home) in parts.iter_mut().zip(&homes) {
-        let lives: Vec<Life> = home.iter().map(|node| Life::first(*node)).collect();
+        let lives: Vec<BootState> = home.iter().map(|node| BootState::initial(*node)).collect();
         part.start(&lives).expect("a first life can begin");
     }
     let (end, when_quiet) = parts[0].limits();
@@ -40,12 +43,12 @@ fn carry(scenario: &Scenario, parts: Vec<Part>) -> Outcome {
                 }
             }
         }
-        if when_quiet && parts.iter().all(|part| part.is_quiet()) {
-            break Ended::Quiescent;
+        if when_quiet && parts.iter().all(|part| part.is_quiescent()) {
+            break StopReason::Quiescent;
         }
         let next = parts.iter_mut().filter_map(|part| part.next_at()).min();
         now = next.unwrap_or(end).min(end).max(now);
-        let over: Vec<Ended> = parts
+        let over: Vec<StopReason> = parts
             .iter_mut()
             .filter_map(|part| part.advance(now))
             .collect();
@@ -53,61 +56,61 @@ fn carry(scenario: &Scenario, parts: Vec<Part>) -> Outcome {
             break *ended;
         }
     };
-    let quiet = (ended == Ended::Quiescent).then_some(now);
+    let quiet = (ended == StopReason::Quiescent).then_some(now);
     if let [only] = &mut parts[..] {
         return only.end(ended, quiet);
     }
     let parts = parts.iter_mut().zip(witnesses).map(|(part, seen)| PartRun {
         outcome: part.end(ended, quiet),
-        seen: seen.take(),
+        observations: seen.take(),
     });
-    scenarios::run::join(scenario, parts.collect(), ended, quiet)
+    scenarios::run::merge_parts(scenario, parts.collect(), ended, quiet)
 }
 
-/// Short runs of the library, each scenario and each variant.
+/// Returns the library's short runs, including variants.
 fn short_runs() -> impl Iterator<Item = &'static Tested> {
     library_runs().filter(|tested| tested.run().metrics.counters.messages <= 5_000)
 }
 
-/// How it is said that a property cannot be judged of processes that live apart.
+/// The message for a property that cannot be checked across separate OS processes.
 const UNSEEN_STATES: &str = "nobody sees the states of all processes together";
 
-/// What is different from the simulation when the cluster runs in these parts.
-fn differences(apart: bool, parts: impl Fn(&Scenario) -> Vec<Part>) -> Vec<String> {
+/// Returns the differences from the simulation when the cluster is split into these parts.
+fn differences(apart: bool, parts: impl Fn(&Scenario) -> Vec<InstanceConfig>) -> Vec<String> {
     let mut different = Vec::new();
     let mut compared = 0;
     for tested in short_runs() {
         let (title, scenario, simulated) = (tested.title(), tested.scenario(), tested.run());
-        let said = out_of_reach(scenario, apart);
+        let said = real_time_limitations(scenario, apart);
         let of_states = scenario.protocol.invariants();
-        // What only concerns the real network is no matter here, nor is what nobody sees.
+        // Ignore anything that applies only to a real network or is not observable.
         let is_no_matter =
             |said: &String| said.starts_with("links") || said.ends_with(UNSEEN_STATES);
-        // Messages of several nodes arrive at one in the same instant, and the whole hangs on their order.
+        // The result depends on the order of simultaneous arrivals from several nodes.
         let has_ties =
             apart && (title.starts_with("members") || title == "mistakes/changes-too-soon");
-        // Each part looks at each moment: many small ones show as much as a few large ones.
+        // Every part is polled at every instant, and many small runs cover as much as a few large ones.
         let is_long = apart && scenario.nodes > 12;
         if has_ties || is_long || !said.iter().all(is_no_matter) {
             continue;
         }
         let outcome = carry(scenario, parts(scenario));
-        let run = conclude(scenario, outcome, None, simulated.metrics.steps);
+        let run = evaluate_outcome(scenario, outcome, None, simulated.metrics.steps);
         let mut real = run.metrics.counters.clone();
         let mut virt = simulated.metrics.counters.clone();
-        // What is in flight waits elsewhere.
+        // In-flight messages are held outside the engine.
         (real.pending_max, virt.pending_max) = (0, 0);
-        if apart && run.ended == Ended::Time {
-            // Of what is still under way to a process that is down, nobody tells that it has not arrived yet.
+        if apart && run.ended == StopReason::Time {
+            // A message in flight to a crashed process has not yet been reported as lost.
             (real.to_crashed, virt.to_crashed) = (0, 0);
         }
         let is_seen = |subject: &String| !apart || !of_states.contains(&subject.as_str());
-        let statuses = |run: &Run| -> Vec<Status> {
-            let seen = run.findings.iter().filter(|one| is_seen(&one.subject));
+        let statuses = |run: &Run| -> Vec<AssertionStatus> {
+            let seen = run.assertions.iter().filter(|one| is_seen(&one.subject));
             seen.map(|one| one.status).collect()
         };
         if statuses(&run) != statuses(simulated) || real != virt {
-            different.push(format!("{title}: {:?}\n{real:?}\n{virt:?}", run.findings));
+            different.push(format!("{title}: {:?}\n{real:?}\n{virt:?}", run.assertions));
         }
         compared += 1;
     }
@@ -116,21 +119,21 @@ fn differences(apart: bool, parts: impl Fn(&Scenario) -> Vec<Part>) -> Vec<Strin
 }
 
 #[test]
-fn real_time_means_what_a_simulation_means() {
+fn real_time_run_matches_simulation() {
     let different = differences(false, |scenario| {
-        vec![Part::whole(scenario.nodes, scenario.seed)]
+        vec![InstanceConfig::all_nodes(scenario.nodes, scenario.seed)]
     });
     assert!(different.is_empty(), "{}", different.join("\n"));
 }
 
 #[test]
-fn a_cluster_in_parts_is_the_same_cluster() {
-    let part = |scenario: &Scenario, node: u32| Part {
+fn split_cluster_matches_simulation() {
+    let part = |scenario: &Scenario, node: u32| InstanceConfig {
         here: BTreeSet::from([NodeId(node)]),
         base: u64::from(node) << 48,
-        ..Part::whole(scenario.nodes, scenario.seed)
+        ..InstanceConfig::all_nodes(scenario.nodes, scenario.seed)
     };
-    let parts = |scenario: &Scenario| -> Vec<Part> {
+    let parts = |scenario: &Scenario| -> Vec<InstanceConfig> {
         (0..scenario.nodes)
             .map(|node| part(scenario, node))
             .collect()

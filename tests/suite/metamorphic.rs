@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
-use scenarios::format::{Overrides, Scenario, Sentence, Sources, read};
-use scenarios::run::{Finding, Options, Run, Status, run};
+use scenarios::format::{AssertionKind, Overrides, Scenario, Sources, read};
+use scenarios::run::{AssertionResult, AssertionStatus, Run, RunOptions, run};
 use scenarios::testing::Tested;
 use shipped::shipped;
 
 use crate::golden::runs_by_file;
 
-/// The ordinary tests skip longer runs. The release suite covers them.
+/// Maximum number of events per run in the ordinary tests. The release suite covers longer runs.
 const SHORT_RUN_EVENTS: u64 = 2_000;
 
 /// Returns the library's runs with at most this many events, each with the path of its file.
@@ -20,7 +20,7 @@ fn library(max_events: u64) -> impl Iterator<Item = (&'static Path, &'static Tes
         .filter(move |(_, tested)| tested.run().metrics.events <= max_events)
 }
 
-/// Reads a scenario again with additional faults. Returns `None` if it does not admit them.
+/// Parses a scenario again with additional faults. Returns `None` if the faults make it invalid.
 fn with_faults(path: &Path, scenario: &Scenario, more: &[&str]) -> Option<Scenario> {
     let own = scenario
         .faults
@@ -40,23 +40,28 @@ fn with_faults(path: &Path, scenario: &Scenario, more: &[&str]) -> Option<Scenar
 }
 
 fn execute(scenario: &Scenario) -> Run {
-    let options = Options {
-        without_reasons: true,
-        ..Options::default()
+    let options = RunOptions {
+        skip_explanations: true,
+        ..RunOptions::default()
     };
     run(scenario, options)
 }
 
-/// Describes each assertion that `applies` and has different statuses in the two runs.
-fn differences(title: &str, one: &Run, other: &Run, applies: fn(&Finding) -> bool) -> Vec<String> {
-    let pairs = one.findings.iter().zip(&other.findings);
+/// Describes each assertion that satisfies `applies` and has different statuses in the two runs.
+fn differences(
+    title: &str,
+    one: &Run,
+    other: &Run,
+    applies: fn(&AssertionResult) -> bool,
+) -> Vec<String> {
+    let pairs = one.assertions.iter().zip(&other.assertions);
     pairs
         .filter(|(one, other)| applies(one) && one.status != other.status)
-        .map(|(one, other)| format!("{title}: {}: {} / {}", one.sentence, one.said, other.said))
+        .map(|(one, other)| format!("{title}: {}: {} / {}", one.text, one.detail, other.detail))
         .collect()
 }
 
-/// Returns how often the fault that was added last has fired.
+/// Returns the number of times that the most recently added fault fired.
 fn times_fired(scenario: &Scenario, run: &Run) -> u64 {
     let id = format!("faults[{}]", scenario.faults.len() - 1);
     let fault = run.faults.iter().find(|fault| fault.id == id);
@@ -107,7 +112,7 @@ fn omissions_match_one_way_cuts(max_events: u64) {
         let [Some(omission), Some(cut)] = scenarios else {
             continue;
         };
-        // Over assumed links a cut delays messages instead of dropping them.
+        // Over assumed links, a one-way partition delays messages instead of dropping them.
         if cut.links.is_assumed() {
             continue;
         }
@@ -115,8 +120,8 @@ fn omissions_match_one_way_cuts(max_events: u64) {
         let fired = times_fired(&omission, &omitted);
         if fired > 0 && fired == times_fired(&cut, &dropped) {
             compared += 1;
-            // By definition, these two apply only to correct nodes.
-            let covers_all_nodes = |it: &Finding| {
+            // By definition, these two properties apply only to correct nodes.
+            let covers_all_nodes = |it: &AssertionResult| {
                 it.kind == "always" && !matches!(&*it.subject, "agreement" | "total_order")
             };
             failures.extend(differences(
@@ -137,20 +142,20 @@ fn longer_deadlines_add_no_violation(max_events: u64) {
         let scenario = with_faults(path, tested.scenario(), &[]);
         let mut scenario = scenario.expect("a resolved scenario can be read");
         for assertion in &mut scenario.expect {
-            if let Sentence::Eventually { within, .. } = &mut assertion.sentence {
+            if let AssertionKind::Eventually { within, .. } = &mut assertion.kind {
                 *within = within.saturating_mul(3);
             }
         }
         for (before, after) in tested
             .run()
-            .findings
+            .assertions
             .iter()
-            .zip(execute(&scenario).findings)
+            .zip(execute(&scenario).assertions)
         {
-            if before.kind == "eventually" && before.status == Status::Held {
+            if before.kind == "eventually" && before.status == AssertionStatus::Held {
                 compared += 1;
-                if after.status == Status::Violated {
-                    failures.push(format!("{}: {}", tested.title(), after.sentence));
+                if after.status == AssertionStatus::Violated {
+                    failures.push(format!("{}: {}", tested.title(), after.text));
                 }
             }
         }

@@ -1,32 +1,34 @@
-//! Mutants: a deliberately broken layer is caught by exactly the property that it breaks.
+//! Mutation tests: each deliberately broken layer violates exactly the expected property.
 
 mod atomic_commit;
 mod consensus;
 
-use protocols::link::Assumed;
+use protocols::link::AssumedLink;
 use protocols::multicast::property::{Promises, checker};
 use protocols::multicast::{
-    Basic, Cast, Deliver, Eager, Multicast, Originator, Relaying, Reliable,
+    Basic, Broadcast, Deliver, Eager, Multicast, Originator, Relaying, Reliable,
 };
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Quiescence, Violation};
+use sim_core::kernel::property::{
+    CheckResult, Moment, Observation, Property, Quiescence, RunEnd, Violation,
+};
 use sim_core::sim::{Fault, Setup, Sim, Trigger};
 
-/// How a layer above an honest multicast misbehaves.
+/// A bug injected by a layer above a correct multicast.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Bug {
     None,
-    /// Swallows the first cast.
+    /// Drops the first multicast.
     LosesACast,
-    /// Node 2 swallows the first delivery from others.
+    /// Node 2 drops the first delivery from another node.
     KeepsADeliveryBack,
     /// Node 1 delivers everything twice.
     DeliversTwice,
-    /// Everybody also delivers what nobody has cast.
+    /// Every node also delivers a message that was never sent.
     Invents,
-    /// Everybody delivers two messages for one cast of node 0, which is known to be Byzantine.
+    /// Every node delivers two messages for one multicast by node 0, which is known to be Byzantine.
     DeliversBoth,
-    /// Arms a timer for ever.
+    /// Rearms a timer forever.
     NeverRests,
 }
 
@@ -48,7 +50,7 @@ impl Protocol for Mutant {
             Event::Request(_) if self.bug == Bug::LosesACast && !self.done => self.done = true,
             Event::Request(cast) => {
                 if self.bug == Bug::NeverRests {
-                    fx.arm('x', Span::from_millis(1));
+                    fx.arm('x', SimDuration::from_millis(1));
                 }
                 fx.request(cast);
             }
@@ -64,7 +66,7 @@ impl Protocol for Mutant {
                     }
                     Bug::Invents | Bug::DeliversBoth if !self.done => {
                         self.done = true;
-                        // Node 3 casts nothing: one payload in its name is no contradiction.
+                        // Node 3 sends nothing, so one payload attributed to it does not violate consistency.
                         let origin = if self.bug == Bug::Invents { 3 } else { 0 };
                         fx.indicate(Deliver {
                             origin: NodeId(origin),
@@ -75,12 +77,12 @@ impl Protocol for Mutant {
                     _ => fx.indicate(said),
                 }
             }
-            Event::Timer(tag) => fx.arm(tag, Span::from_millis(1)),
+            Event::Timer(tag) => fx.arm(tag, SimDuration::from_millis(1)),
         }
     }
 }
 
-/// A property that is told before anything else that a process has failed.
+/// A checker wrapper that first marks a process as Byzantine.
 #[derive(Clone, Hash)]
 pub struct Warned<P: Port> {
     pub failed: Option<NodeId>,
@@ -88,14 +90,15 @@ pub struct Warned<P: Port> {
 }
 
 impl<P: Port> Property<P> for Warned<P> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, P>) -> Result<(), Violation> {
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, P>) -> Result<(), Violation> {
         if let Some(node) = self.failed.take() {
-            self.property.see(moment, &Fact::Failed(node))?;
+            self.property
+                .observe(moment, &Observation::Byzantine(node))?;
         }
-        self.property.see(moment, fact)
+        self.property.observe(moment, fact)
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
         self.property.finish(end)
     }
 }
@@ -109,18 +112,18 @@ const PROPERTIES: [&str; 6] = [
     "consistency",
 ];
 
-/// The names of the properties that a run of the mutant violates, on a network without faults.
+/// Returns the properties that the mutant violates on a fault-free network.
 fn caught(bug: Bug) -> Vec<&'static str> {
     let byzantine = (bug == Bug::DeliversBoth).then_some(NodeId(0));
     violated(None, byzantine, |_| {
         Mutant { bug, done: false }
             .over(Eager::new(Originator::AtOnce, Relaying::On))
             .over(Basic::<_, Perfect>::new())
-            .over(Assumed::new())
+            .over(AssumedLink::new())
     })
 }
 
-/// The names of the properties that a run of the program violates, if they know who is Byzantine.
+/// Returns the properties that the program violates. The checkers know which nodes are Byzantine.
 fn violated<P>(
     crash: Option<Fault>,
     failed: Option<NodeId>,
@@ -130,29 +133,29 @@ where
     P: Node<Offers = Multicast<u8, Reliable>>,
 {
     let mut setup = Setup::new(4, 1);
-    setup.limits.at = Span::from_secs(2);
-    setup.counted = 1;
+    setup.limits.max_time = SimDuration::from_secs(2);
+    setup.counted_faults = 1;
     setup.faults.extend(crash);
     let mut sim = Sim::new(setup, program);
     for (at, what) in [(1, 7), (500, 8)] {
-        sim.request(Span::from_millis(at), NodeId(0), Cast(what));
+        sim.request(SimDuration::from_millis(at), NodeId(0), Broadcast(what));
     }
-    let second = Span::from_secs(1);
+    let second = SimDuration::from_secs(1);
     for name in PROPERTIES {
         let property = checker::<u8, Reliable>(name, 4).expect("it is a property of the port");
         sim.watch(Box::new(Warned { failed, property }), second);
     }
     sim.watch(Box::new(Quiescence::default()), second);
     let verdicts = sim.run().verdicts;
-    let names = PROPERTIES.into_iter().chain([Quiescence::ABOUT.name]);
+    let names = PROPERTIES.into_iter().chain([Quiescence::INFO.name]);
     let violated = names
         .zip(verdicts)
-        .filter(|(_, verdict)| matches!(verdict.finding, Finding::Violated(_)));
+        .filter(|(_, verdict)| matches!(verdict.result, CheckResult::Violated(_)));
     violated.map(|(name, _)| name).collect()
 }
 
 #[test]
-fn the_honest_layer_is_caught_by_nothing() {
+fn correct_layer_violates_no_property() {
     assert_eq!(caught(Bug::None), [""; 0]);
 }
 
@@ -163,35 +166,35 @@ fn each_mutant_is_caught_by_exactly_its_property() {
     assert_eq!(caught(Bug::Invents), ["no_creation"]);
     assert_eq!(caught(Bug::DeliversBoth), ["consistency"]);
     assert_eq!(caught(Bug::NeverRests), ["quiescent"]);
-    // Whoever breaks agreement among the correct breaks the uniform one too: it is the stronger promise.
+    // A violation of agreement also violates uniform agreement, which is stronger.
     assert_eq!(
         caught(Bug::KeepsADeliveryBack),
         ["agreement", "uniform_agreement"]
     );
 }
 
-/// Eager broadcast is its own mutant here: the caster delivers at once and dies before anything has left, so a faulty
-/// process alone has delivered.
+/// Eager broadcast needs no mutation here: the sender delivers immediately and crashes before sending, so only a faulty
+/// process has delivered.
 #[test]
-fn uniform_agreement_alone_sees_a_delivery_by_a_process_that_dies() {
+fn delivery_by_crashed_process_violates_only_uniform_agreement() {
     let crash = Fault::crash(0, NodeId(0), Trigger::AfterSends(NodeId(0), 0));
     let program = |_| {
         Eager::new(Originator::AtOnce, Relaying::On)
             .over(Basic::<_, Perfect>::new())
-            .over(Assumed::new())
+            .over(AssumedLink::new())
     };
     assert_eq!(violated(Some(crash), None, program), ["uniform_agreement"]);
     assert_eq!(violated(None, None, program), [""; 0]);
 }
 
-/// Every promise of a guarantee has a checker, and a number in the literature.
+/// Every guaranteed property has a checker and a label from the literature.
 #[test]
-fn every_promise_can_be_checked() {
+fn every_guaranteed_property_has_a_checker() {
     fn all<G: Promises>() {
         for about in G::PROMISED {
             assert!(checker::<u8, G>(about.name, 3).is_some(), "{}", about.name);
             assert!(
-                !about.number.is_empty() && about.meaning.ends_with('.'),
+                !about.number.is_empty() && about.description.ends_with('.'),
                 "{}",
                 about.name
             );

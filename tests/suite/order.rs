@@ -1,30 +1,30 @@
-//! Ordered multicasts: each mutant is caught by its property, each order is kept whatever the delays, and is lost as often
-//! as one would think without what keeps it.
+//! Ordered multicast: each mutant violates its property, each ordering holds for any delays, and each is violated at
+//! the expected rate without its ordering layer.
 
-use protocols::link::{Assumed, Itself};
+use protocols::link::{AssumedLink, IdentityLink};
 use protocols::multicast::property::{Promises, checker};
 use protocols::multicast::{
-    AnyMulticast, Basic, BestEffort, Cast, CausalOrder, Deliver, FifoOrder, Multicast,
+    AnyMulticast, Basic, BestEffort, Broadcast, CausalOrder, Deliver, FifoOrder, Multicast,
     MulticastKind, Reliable, TotalOrder,
 };
 use protocols::order::{
-    CausalPast, CausalWaiting, FifoBySequence, FixedSequencer, Form, Isis, LamportOrder,
+    CausalPast, CausalWaiting, FifoBySequence, FixedSequencer, Isis, LamportOrder, SequencerVariant,
 };
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::Finding;
+use sim_core::kernel::property::CheckResult;
 use sim_core::kernel::random::Delay;
 use sim_core::sim::{Setup, Sim};
 
 const ORDERS: [&str; 3] = ["fifo_order", "causal_order", "total_order"];
 
-const MS: Span = Span::from_millis(1);
+const MS: SimDuration = SimDuration::from_millis(1);
 
-/// The orders that a run violates. `casts` say when, by whom, what.
+/// Returns the orderings that a run violates. `casts` lists the time, sender and payload of each multicast.
 fn violated<P, G>(
     setup: Setup,
-    casts: &[(Span, u32, u32)],
+    casts: &[(SimDuration, u32, u32)],
     program: impl Fn(NodeId) -> P,
 ) -> Vec<&'static str>
 where
@@ -34,29 +34,29 @@ where
     let nodes = setup.network.overlay.nodes();
     let mut sim = Sim::new(setup, program);
     for (at, node, payload) in casts {
-        sim.request(*at, NodeId(*node), Cast(*payload));
+        sim.request(*at, NodeId(*node), Broadcast(*payload));
     }
     for name in ORDERS {
         let property = checker::<u32, G>(name, nodes).expect("it is a property of the port");
-        sim.watch(property, Span::ZERO);
+        sim.watch(property, SimDuration::ZERO);
     }
     let verdicts = sim.run().verdicts;
     let violated = ORDERS
         .into_iter()
         .zip(verdicts)
-        .filter(|(_, verdict)| matches!(verdict.finding, Finding::Violated(_)));
+        .filter(|(_, verdict)| matches!(verdict.result, CheckResult::Violated(_)));
     violated.map(|(name, _)| name).collect()
 }
 
-/// How a layer above an honest multicast misbehaves.
+/// A bug injected by a layer above a correct multicast.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Bug {
     None,
-    /// Node 2 delivers two concurrent messages of different casters the other way round.
+    /// Node 2 swaps two concurrent messages from different senders.
     SwapsCasters,
-    /// Everybody delivers two messages of one caster the other way round.
+    /// Every node swaps two messages from the same sender.
     SwapsCasts,
-    /// Node 2 does not deliver the question, but the answer.
+    /// Node 2 delivers the reply but not the question.
     LosesACause,
 }
 
@@ -93,10 +93,11 @@ impl Protocol for Mutant {
     }
 }
 
-/// Concurrent casts of nodes 0 and 1, two casts of node 0, and a question of node 0 that node 1 answers.
+/// The workload has concurrent multicasts by nodes 0 and 1, two multicasts by node 0, and a question from node 0 that
+/// node 1 answers.
 fn caught(bug: Bug) -> Vec<&'static str> {
     let mut setup = Setup::new(4, 1);
-    setup.network.law.latency = Delay::Fixed(MS).sampler().expect("a law of delay");
+    setup.network.default_channel.latency = Delay::Fixed(MS).sampler().expect("a law of delay");
     let casts = [
         (1, 0, 1),
         (1, 1, 2),
@@ -105,9 +106,9 @@ fn caught(bug: Bug) -> Vec<&'static str> {
         (200, 0, 5),
         (300, 1, 6),
     ];
-    let casts = casts.map(|(at, node, payload)| (Span::from_millis(at), node, payload));
+    let casts = casts.map(|(at, node, payload)| (SimDuration::from_millis(at), node, payload));
     violated(setup, &casts, |_| {
-        Mutant { bug, held: None }.over(sequencer(Form::Ub))
+        Mutant { bug, held: None }.over(sequencer(SequencerVariant::Ub))
     })
 }
 
@@ -116,13 +117,13 @@ fn each_mutant_is_caught_by_exactly_its_order() {
     assert_eq!(caught(Bug::None), [""; 0]);
     assert_eq!(caught(Bug::SwapsCasters), ["total_order"]);
     assert_eq!(caught(Bug::LosesACause), ["causal_order"]);
-    // The casts of one process cause each other: what is out of their order is out of the causal one too.
+    // Multicasts by one process are causally related, so a FIFO violation is also a causal order violation.
     assert_eq!(caught(Bug::SwapsCasts), ["fifo_order", "causal_order"]);
 }
 
 const NODES: u32 = 4;
 
-/// Everybody casts ten times at random, and some messages take ten times as long as others.
+/// Every node multicasts ten times at random, and delays vary by a factor of ten.
 fn at_random<P, G>(seed: u64, fifo: bool, program: impl Fn() -> P) -> Vec<&'static str>
 where
     P: Node<Offers = Multicast<u32, G>>,
@@ -133,18 +134,18 @@ where
         max: MS.saturating_mul(10),
     };
     let mut setup = Setup::new(NODES, seed);
-    setup.network.law.latency = latency.sampler().expect("a law of delay");
-    setup.network.law.fifo = fifo;
+    setup.network.default_channel.latency = latency.sampler().expect("a law of delay");
+    setup.network.default_channel.fifo = fifo;
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let mut casts = Vec::new();
     for node in 0..NODES {
         for payload in 0..10 {
-            let at = Span::from_micros(random.random_range(0..100_000));
+            let at = SimDuration::from_micros(random.random_range(0..100_000));
             casts.push((at, node, payload));
         }
     }
     casts.sort();
-    // Numbered in the order of the casts, so that no two look alike.
+    // Payloads are numbered in send order, which makes them unique.
     for (payload, cast) in (0..).zip(&mut casts) {
         cast.2 = payload;
     }
@@ -152,48 +153,48 @@ where
 }
 
 fn basic() -> impl Node<Offers = Multicast<u32, BestEffort>> {
-    Basic::<u32, Perfect>::new().over(Assumed::new())
+    Basic::<u32, Perfect>::new().over(AssumedLink::new())
 }
 
 fn fifo(over: MulticastKind) -> impl Node<Offers = Multicast<u32, FifoOrder>> {
     FifoBySequence::<u32, Reliable>::new()
         .over(AnyMulticast::new(over))
-        .over(Assumed::new())
+        .over(AssumedLink::new())
 }
 
 fn waiting(over: MulticastKind) -> impl Node<Offers = Multicast<u32, CausalOrder>> {
     CausalWaiting::<u32, Reliable>::new()
         .over(AnyMulticast::new(over))
-        .over(Assumed::new())
+        .over(AssumedLink::new())
 }
 
 fn past(over: MulticastKind) -> impl Node<Offers = Multicast<u32, CausalOrder>> {
     CausalPast::<u32, Reliable>::new()
         .over(AnyMulticast::new(over))
-        .over(Assumed::new())
+        .over(AssumedLink::new())
 }
 
-fn sequencer(form: Form) -> impl Node<Offers = Multicast<u32, TotalOrder>> {
-    let below = Itself::new().beside(AnyMulticast::new(MulticastKind::BestEffort));
+fn sequencer(form: SequencerVariant) -> impl Node<Offers = Multicast<u32, TotalOrder>> {
+    let below = IdentityLink::new().beside(AnyMulticast::new(MulticastKind::BestEffort));
     FixedSequencer::<u32, BestEffort>::new(form, NodeId(0))
         .over(below)
-        .over(Assumed::new())
+        .over(AssumedLink::new())
 }
 
 fn isis() -> impl Node<Offers = Multicast<u32, TotalOrder>> {
-    let below = Itself::new().beside(AnyMulticast::new(MulticastKind::BestEffort));
+    let below = IdentityLink::new().beside(AnyMulticast::new(MulticastKind::BestEffort));
     Isis::<u32, BestEffort>::new()
         .over(below)
-        .over(Assumed::new())
+        .over(AssumedLink::new())
 }
 
 fn lamport() -> impl Node<Offers = Multicast<u32, TotalOrder>> {
-    LamportOrder::<u32>::new().over(Assumed::new())
+    LamportOrder::<u32>::new().over(AssumedLink::new())
 }
 
 const SEEDS: u64 = 200;
 
-/// In how many runs an order was violated.
+/// Returns the number of runs that violate an ordering.
 fn times(order: &str, run: impl Fn(u64) -> Vec<&'static str>) -> usize {
     (0..SEEDS)
         .filter(|seed| run(*seed).contains(&order))
@@ -201,7 +202,7 @@ fn times(order: &str, run: impl Fn(u64) -> Vec<&'static str>) -> usize {
 }
 
 #[test]
-fn each_order_is_kept_whatever_the_delays() {
+fn each_ordering_holds_for_any_delays() {
     use MulticastKind::{BestEffort, Eager, MajorityAck};
     for over in [BestEffort, Eager, MajorityAck] {
         assert_eq!(
@@ -219,7 +220,11 @@ fn each_order_is_kept_whatever_the_delays() {
             );
         }
     }
-    for form in [Form::Ub, Form::Bb, Form::Uub] {
+    for form in [
+        SequencerVariant::Ub,
+        SequencerVariant::Bb,
+        SequencerVariant::Uub,
+    ] {
         let violated = times("total_order", |seed| {
             at_random(seed, false, || sequencer(form))
         });
@@ -235,9 +240,9 @@ fn each_order_is_kept_whatever_the_delays() {
     }
 }
 
-/// The other half of each truth: the order is lost in a large share of the runs if what keeps it is taken away.
+/// Without its ordering layer, each ordering is violated in a large fraction of runs.
 #[test]
-fn each_order_is_lost_without_what_keeps_it() {
+fn each_ordering_is_violated_without_its_layer() {
     let best_effort = MulticastKind::BestEffort;
     let many = 100..=200;
     assert!(many.contains(&times("fifo_order", |seed| at_random(seed, false, basic))));
@@ -256,9 +261,9 @@ fn each_order_is_lost_without_what_keeps_it() {
     ))));
 }
 
-/// Every promise of an ordered multicast has a checker.
+/// Every property of an ordered multicast has a checker.
 #[test]
-fn every_promise_can_be_checked() {
+fn every_guaranteed_property_has_a_checker() {
     fn all<G: Promises>() {
         for about in G::PROMISED {
             assert!(checker::<u32, G>(about.name, 3).is_some(), "{}", about.name);

@@ -1,12 +1,12 @@
-//! A run looked at event by event: it is the same run, and shows what each event changed.
+//! Stepping through a run reproduces it and shows the changes made by each event.
 
 use scenarios::format::{Overrides, Sources, read};
-use scenarios::run::{Options, Playback, Status, playback, run};
+use scenarios::run::{AssertionStatus, Playback, RunOptions, playback, run};
 use shipped::shipped;
 use sim_core::kernel::id::NodeId;
-use sim_core::trace::What;
+use sim_core::trace::TraceEventKind;
 
-/// The sender crashes after it has told node 1, which tells nobody.
+/// The sender crashes after sending to node 1, which does not relay.
 fn shown() -> Playback {
     let text = r#"Scenario(
         name: "playback", nodes: 3, protocol: EagerMulticast(relay: false), links: Assumed(Reliable),
@@ -19,37 +19,41 @@ fn shown() -> Playback {
     let reading = read(&sources, file, &Overrides::default(), shipped().entries());
     let scenario = reading.scenario.expect("it is one");
     let playback = playback(&scenario).expect("it is short");
-    let run = run(&scenario, Options::default());
+    let run = run(&scenario, RunOptions::default());
     assert_eq!(playback.fingerprint, run.fingerprint);
     playback
 }
 
 #[test]
-fn a_promise_is_owed_from_the_event_that_made_the_debt() {
+fn obligation_is_pending_from_triggering_event() {
     let playback = shown();
     let of = |sentence: &str| {
         let lights = playback
-            .lights
+            .statuses
             .iter()
-            .filter(|light| light.sentence == sentence);
+            .filter(|light| light.assertion == sentence);
         let stood: Vec<_> = lights.map(|light| (light.event, light.status)).collect();
         stood
     };
-    let delivered = playback
-        .trace
-        .records
-        .iter()
-        .find(|record| record.node == NodeId(1) && matches!(record.what, What::Deliver(_)));
-    // It delivers at once when it receives, and what an event changes counts from its beginning.
+    let delivered = playback.trace.records.iter().find(|record| {
+        record.node == NodeId(1) && matches!(record.what, TraceEventKind::Deliver(_))
+    });
+    // The node delivers on receipt, and an event's changes apply from the start of the event.
     let heard = delivered.expect("node 1 delivers").cause;
-    let agreement = [(0, Status::NotExercised), (heard, Status::Pending)];
+    let agreement = [
+        (0, AssertionStatus::NotExercised),
+        (heard, AssertionStatus::Pending),
+    ];
     assert_eq!(of("eventually agreement within 1s"), agreement);
-    let creation = [(0, Status::NotExercised), (1, Status::Held)];
+    let creation = [
+        (0, AssertionStatus::NotExercised),
+        (1, AssertionStatus::Held),
+    ];
     assert_eq!(of("always no_creation"), creation);
 }
 
 #[test]
-fn states_are_those_after_each_event() {
+fn states_are_captured_after_each_event() {
     let playback = shown();
     let of = |node| {
         playback

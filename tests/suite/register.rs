@@ -1,24 +1,24 @@
-//! Registers: whose writes get lost under which stamps, and mutants for their properties.
+//! Registers: lost writes under each kind of timestamp, and mutants for the register properties.
 
-use protocols::link::Assumed;
+use protocols::link::AssumedLink;
 use protocols::register::property::{ASKABLE, checker};
-use protocols::register::{LastWriterWins, Operation, Register, Reply, Stamping};
+use protocols::register::{LastWriterWins, Register, RegisterOperation, Reply, TimestampKind};
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::{Disruptions, End, Fact, Finding, Moment, Property};
+use sim_core::kernel::property::{CheckResult, Disruptions, Moment, Observation, Property, RunEnd};
 use sim_core::kernel::time::SimTime;
 use sim_core::sim::{Setup, Sim};
 
 type Port = Register<u8>;
 
-/// How a layer above an honest register misbehaves.
+/// A bug injected by a layer above a correct register.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Bug {
     None,
-    /// The wall clock of node 1 is behind by so much whenever it writes.
-    Behind(Span),
-    /// The wall clock of node 1 is set back by so much after its first write.
-    SetBack(Span),
-    /// Node 2 keeps every change back.
+    /// The wall clock of node 1 lags by this offset on every write.
+    Behind(SimDuration),
+    /// The wall clock of node 1 jumps back by this offset after its first write.
+    SetBack(SimDuration),
+    /// Node 2 suppresses every update.
     KeepsChangesBack,
 }
 
@@ -41,10 +41,10 @@ impl Protocol for Mutant {
                 let back = match self.bug {
                     Bug::Behind(span) if fx.me() == NodeId(1) => span,
                     Bug::SetBack(span) if fx.me() == NodeId(1) && self.writes > 0 => span,
-                    _ => Span::ZERO,
+                    _ => SimDuration::ZERO,
                 };
                 self.writes += 1;
-                // The register below reads the clock within this very event.
+                // The register below reads the clock during this same event.
                 let env = fx.env();
                 let back = i64::try_from(back.as_nanos()).expect("a short time");
                 env.now = LocalTime::from_nanos(env.now.as_nanos() - back);
@@ -58,32 +58,36 @@ impl Protocol for Mutant {
     }
 }
 
-/// The names of the properties that are violated if the processes write at these milliseconds.
-fn violated(bug: Bug, stamping: Stamping, writes: &[(u64, u32, u8)]) -> Vec<&'static str> {
+/// Returns the properties that are violated if the processes write at the given times in ms.
+fn violated(bug: Bug, stamping: TimestampKind, writes: &[(u64, u32, u8)]) -> Vec<&'static str> {
     let mut sim = Sim::new(Setup::new(3, 1), |_| {
         Mutant { bug, writes: 0 }
             .over(LastWriterWins::new(stamping))
-            .over(Assumed::<_, Perfect>::new())
+            .over(AssumedLink::<_, Perfect>::new())
     });
     for (at, node, value) in writes {
-        let write = Operation::Write(*value);
-        sim.request(Span::from_millis(*at), NodeId(*node), write);
+        let write = RegisterOperation::Write(*value);
+        sim.request(SimDuration::from_millis(*at), NodeId(*node), write);
     }
     for about in ASKABLE {
         let property = checker(about.name, 3).expect("it is a property of the port");
-        sim.watch(property, Span::from_secs(1));
+        sim.watch(property, SimDuration::from_secs(1));
     }
     let verdicts = sim.run().verdicts;
     let violated = ASKABLE
         .iter()
         .zip(verdicts)
-        .filter(|(_, verdict)| matches!(verdict.finding, Finding::Violated(_)));
+        .filter(|(_, verdict)| matches!(verdict.result, CheckResult::Violated(_)));
     violated.map(|(about, _)| about.name).collect()
 }
 
-const STAMPINGS: [Stamping; 3] = [Stamping::Wall, Stamping::Hybrid, Stamping::Versions];
-const HALF: Span = Span::from_millis(500);
-/// Node 0 writes, and node 1 after it has seen that; and once more; and both at once.
+const STAMPINGS: [TimestampKind; 3] = [
+    TimestampKind::Wall,
+    TimestampKind::Hybrid,
+    TimestampKind::Versions,
+];
+const HALF: SimDuration = SimDuration::from_millis(500);
+/// Node 0 writes, then node 1 writes after seeing that value. Another write follows, and then both write concurrently.
 const WRITES: [(u64, u32, u8); 5] = [
     (1_000, 0, 1),
     (1_200, 1, 2),
@@ -93,34 +97,34 @@ const WRITES: [(u64, u32, u8); 5] = [
 ];
 
 #[test]
-fn good_clocks_and_good_stamps_lose_nothing() {
+fn accurate_timestamps_lose_no_update() {
     for stamping in STAMPINGS {
         assert_eq!(violated(Bug::None, stamping, &WRITES), [""; 0]);
     }
-    for stamping in [Stamping::Hybrid, Stamping::Versions] {
+    for stamping in [TimestampKind::Hybrid, TimestampKind::Versions] {
         assert_eq!(violated(Bug::Behind(HALF), stamping, &WRITES), [""; 0]);
         assert_eq!(violated(Bug::SetBack(HALF), stamping, &WRITES), [""; 0]);
     }
 }
 
-/// A write at 1200 ms, stamped 700, loses to one at 1000 that its writer has seen.
+/// A write at 1200 ms with timestamp 700 loses to a write at 1000 ms that its writer has seen.
 #[test]
-fn a_late_clock_loses_an_update() {
-    let lost = violated(Bug::Behind(HALF), Stamping::Wall, &WRITES);
+fn lagging_clock_loses_an_update() {
+    let lost = violated(Bug::Behind(HALF), TimestampKind::Wall, &WRITES);
     assert_eq!(lost, ["no_lost_update"]);
-    let short = Bug::Behind(Span::from_millis(199));
-    assert_eq!(violated(short, Stamping::Wall, &WRITES), [""; 0]);
+    let short = Bug::Behind(SimDuration::from_millis(199));
+    assert_eq!(violated(short, TimestampKind::Wall, &WRITES), [""; 0]);
 }
 
-/// A clock that is set back hides a process's writes behind its own. That is a lost update, too: the stronger
-/// promise.
+/// After a clock jumps back, a process's new writes lose to its earlier ones. This also violates the stronger property
+/// `no_lost_update`.
 #[test]
 fn a_clock_that_is_set_back_hides_ones_own_writes() {
     let writes = [(1_000, 1, 1), (1_200, 1, 2)];
-    let hidden = violated(Bug::SetBack(HALF), Stamping::Wall, &writes);
+    let hidden = violated(Bug::SetBack(HALF), TimestampKind::Wall, &writes);
     assert_eq!(hidden, ["no_lost_update", "own_writes"]);
-    let short = Bug::SetBack(Span::from_millis(199));
-    assert_eq!(violated(short, Stamping::Wall, &writes), [""; 0]);
+    let short = Bug::SetBack(SimDuration::from_millis(199));
+    assert_eq!(violated(short, TimestampKind::Wall, &writes), [""; 0]);
 }
 
 #[test]
@@ -131,7 +135,7 @@ fn a_replica_that_lags_breaks_convergence_alone() {
     }
 }
 
-/// Feeds facts to a checker; a millisecond is a moment.
+/// Feeds observations to a checker, with times in milliseconds.
 struct Harness(Box<dyn Property<Port>>);
 
 impl Harness {
@@ -139,21 +143,24 @@ impl Harness {
         Harness(checker(name, 3).expect("it is a property of a register"))
     }
 
-    fn see(&mut self, at: u64, fact: &Fact<'_, Port>) -> bool {
+    fn see(&mut self, at: u64, fact: &Observation<'_, Port>) -> bool {
         let at_ns = SimTime::from_nanos(at * 1_000_000);
         let moment = Moment {
             at: at_ns,
             event: at,
         };
-        self.0.see(moment, fact).is_ok()
+        self.0.observe(moment, fact).is_ok()
     }
 
     fn write(&mut self, at: u64, node: u32, value: u8) -> bool {
-        self.see(at, &Fact::Requested(NodeId(node), &Operation::Write(value)))
+        self.see(
+            at,
+            &Observation::Requested(NodeId(node), &RegisterOperation::Write(value)),
+        )
     }
 
     fn say(&mut self, at: u64, node: u32, said: Reply<u8>) -> bool {
-        self.see(at, &Fact::Indicated(NodeId(node), &said))
+        self.see(at, &Observation::Indicated(NodeId(node), &said))
     }
 
     fn change(&mut self, at: u64, node: u32, content: &[u8]) -> bool {
@@ -164,21 +171,21 @@ impl Harness {
         self.say(at, node, Reply::Wrote(value))
     }
 
-    fn end(&mut self, at: u64, quiet: bool) -> Finding {
+    fn end(&mut self, at: u64, quiet: bool) -> CheckResult {
         let at = SimTime::from_nanos(at * 1_000_000);
-        self.0.finish(&End {
+        self.0.finish(&RunEnd {
             at,
             complete: true,
-            quiet_since: quiet.then_some(at),
-            within: Span::from_millis(10),
+            idle_since: quiet.then_some(at),
+            within: SimDuration::from_millis(10),
             disruptions: Disruptions::new(),
         })
     }
 }
 
-/// The two rules of `no_lost_update`, and what each of them excuses.
+/// Tests the two rules of `no_lost_update` and their exemptions.
 #[test]
-fn a_write_may_give_way_to_what_its_writer_had_not_seen() {
+fn write_may_lose_to_concurrent_write() {
     let seen = || {
         let mut harness = Harness::of("no_lost_update");
         assert!(harness.write(1, 0, 1) && harness.change(2, 1, &[1]) && harness.write(3, 1, 2));
@@ -205,14 +212,14 @@ fn a_write_may_give_way_to_what_its_writer_had_not_seen() {
         "shows nothing"
     );
     let mut amnesia = seen();
-    assert!(amnesia.see(4, &Fact::Crashed(NodeId(1))) && amnesia.change(5, 1, &[1]));
+    assert!(amnesia.see(4, &Observation::Crashed(NodeId(1))) && amnesia.change(5, 1, &[1]));
     let mut failed = seen();
-    assert!(failed.see(4, &Fact::Failed(NodeId(1))) && failed.wrote(5, 1, 2));
+    assert!(failed.see(4, &Observation::Byzantine(NodeId(1))) && failed.wrote(5, 1, 2));
 }
 
-/// `own_writes` does not mind losing to others.
+/// `own_writes` allows a write to lose to another process's write.
 #[test]
-fn own_writes_looks_at_own_writes_alone() {
+fn own_writes_ignores_other_writers() {
     let mut other = Harness::of("own_writes");
     assert!(other.write(1, 0, 1) && other.change(2, 1, &[1]));
     assert!(other.write(3, 1, 2) && other.wrote(4, 1, 2));
@@ -221,9 +228,9 @@ fn own_writes_looks_at_own_writes_alone() {
     assert!(own.write(3, 1, 2) && !own.wrote(4, 1, 2));
 }
 
-/// Paid, late, open and broken.
+/// Convergence can be on time, late, pending or violated.
 #[test]
-fn convergence_is_a_debt_since_the_last_write() {
+fn convergence_deadline_starts_at_last_write() {
     let harness = |changes: &[(u64, u32)]| {
         let mut harness = Harness::of("convergence");
         harness.write(1, 0, 7);
@@ -233,23 +240,26 @@ fn convergence_is_a_debt_since_the_last_write() {
         harness
     };
     let (all, late) = ([(1, 0), (2, 1), (11, 2)], [(1, 0), (2, 1), (12, 2)]);
-    assert!(matches!(harness(&all).end(50, true), Finding::Held(_)));
-    assert!(matches!(harness(&late).end(50, true), Finding::Violated(_)));
+    assert!(matches!(harness(&all).end(50, true), CheckResult::Held(_)));
+    assert!(matches!(
+        harness(&late).end(50, true),
+        CheckResult::Violated(_)
+    ));
     assert!(matches!(
         harness(&all[..2]).end(10, false),
-        Finding::Pending(_)
+        CheckResult::Pending(_)
     ));
-    let Finding::Violated(violation) = harness(&all[..2]).end(50, true) else {
+    let CheckResult::Violated(violation) = harness(&all[..2]).end(50, true) else {
         panic!("node 2 shows nothing");
     };
     assert_eq!(violation.nodes, [NodeId(2)]);
     let mut crashed = harness(&all[..2]);
-    crashed.see(5, &Fact::Crashed(NodeId(2)));
-    assert!(matches!(crashed.end(50, true), Finding::Held(_)));
-    crashed.see(6, &Fact::Recovered(NodeId(2)));
-    assert!(matches!(crashed.end(50, true), Finding::Violated(_)));
+    crashed.see(5, &Observation::Crashed(NodeId(2)));
+    assert!(matches!(crashed.end(50, true), CheckResult::Held(_)));
+    crashed.see(6, &Observation::Recovered(NodeId(2)));
+    assert!(matches!(crashed.end(50, true), CheckResult::Violated(_)));
     assert!(matches!(
         Harness::of("convergence").end(50, true),
-        Finding::NotExercised
+        CheckResult::NotExercised
     ));
 }

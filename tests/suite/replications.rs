@@ -1,14 +1,14 @@
-//! A run on an engine that was used before is the same as one on a new engine.
+//! A reused engine produces the same run as a new one.
 
 use std::path::Path;
 
-use scenarios::format::{Overrides, Scenario, Sources, Trace, read};
-use scenarios::run::{Options, Replications, run};
+use scenarios::format::{Overrides, Scenario, Sources, TraceLevel, read};
+use scenarios::run::{Replications, RunOptions, run};
 use shipped::shipped;
 
 use crate::golden::runs_by_file;
 
-/// `None` if it needs other files.
+/// Returns `None` if the scenario needs other files.
 fn scenario(path: &Path, variant: Option<&str>) -> Option<Scenario> {
     let mut sources = Sources::default();
     let file = sources.add(
@@ -20,11 +20,11 @@ fn scenario(path: &Path, variant: Option<&str>) -> Option<Scenario> {
         ..Overrides::default()
     };
     let mut scenario = read(&sources, file, &overrides, shipped().entries()).scenario?;
-    scenario.trace = Trace::Off;
+    scenario.trace = TraceLevel::Off;
     Some(scenario)
 }
 
-/// Compares the runs of the library that have at most so many events.
+/// Compares the library runs that have at most the given number of events.
 fn compare(events: u64) {
     let mut compared = 0;
     for (path, runs) in runs_by_file() {
@@ -38,9 +38,9 @@ fn compare(events: u64) {
             let mut used = before
                 .with_seed(tested.scenario().seed)
                 .expect("the graph is fixed");
-            let options = Options {
-                without_reasons: true,
-                ..Options::default()
+            let options = RunOptions {
+                skip_explanations: true,
+                ..RunOptions::default()
             };
             let new = run(used.scenario(), options);
             assert_eq!(
@@ -56,12 +56,12 @@ fn compare(events: u64) {
 }
 
 #[test]
-fn nothing_of_a_short_run_shows_in_the_next() {
+fn engine_reuse_leaks_no_state_in_short_runs() {
     compare(2_000);
 }
 
 #[test]
 #[ignore = "runs the whole library three more times"]
-fn nothing_of_any_run_shows_in_the_next() {
+fn engine_reuse_leaks_no_state_in_any_run() {
     compare(u64::MAX);
 }

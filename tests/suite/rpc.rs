@@ -1,42 +1,43 @@
-//! Remote calls: one mutant a property, a crash after every effect of the server, a swarm of bad networks, and bounded memory.
+//! RPC: one mutant per property, a crash after each server effect, swarm testing on unreliable networks, and bounded
+//! memory.
 
 use std::fmt::Write as _;
 
 use protocols::rpc::property::{ASKABLE, checker};
 use protocols::rpc::{
-    Backoff, Both, Call, Capacity, Client, Counter, CounterReply, CounterRequest, EffectNumber,
-    Executed, Fenced, FencedReply, FencedRequest, LateRetry, Outcome, Policy, Progress, Retention,
-    Rpc, Server, Service, Storage,
+    Backoff, Call, CallEvent, CallOutcome, CallPolicy, Capacity, Client, Combined, Counter,
+    CounterReply, CounterRequest, DedupRetention, EffectNumber, Executed, FencedRegister,
+    FencedReply, FencedRequest, LateRetry, Rpc, Server, Service, Storage,
 };
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use scenarios::format::{Overrides, Scenario, Sources, read};
-use scenarios::run::{Options, Run, Verdict};
+use scenarios::run::{Run, RunOptions, Verdict};
 use shipped::shipped;
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::Finding;
+use sim_core::kernel::property::CheckResult;
 use sim_core::kernel::random::Delay;
-use sim_core::sim::{Every, Job, Loss, Repeat, Setup, Sim};
+use sim_core::sim::{Interarrival, Job, Loss, Repeat, Setup, Sim};
 
-type Services = Both<Counter, Fenced>;
+type Services = Combined<Counter, FencedRegister>;
 type Process = Either<Client<Services, FairLoss>, Server<Services, FairLoss>>;
 
 const SERVER: NodeId = NodeId(0);
 
-fn keys() -> Retention {
-    Retention {
-        ttl: Span::from_secs(60),
-        per_client: 64,
+fn keys() -> DedupRetention {
+    DedupRetention {
+        ttl: SimDuration::from_secs(60),
+        max_per_client: 64,
         late_retry: LateRetry::Expired,
     }
 }
 
-/// Process 0 serves, the others call.
-fn process(node: NodeId, policy: &Policy) -> Process {
+/// Process 0 is the server, and the others are clients.
+fn process(node: NodeId, policy: &CallPolicy) -> Process {
     let capacity = Capacity {
         threads: None,
         cores: 1,
-        queue: 10_000,
+        queue_limit: 10_000,
         cpu: None,
         io: None,
     };
@@ -46,25 +47,25 @@ fn process(node: NodeId, policy: &Policy) -> Process {
     }
 }
 
-/// How a layer above honest clients and servers misbehaves.
+/// A bug injected by a layer above correct clients and servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Bug {
     None,
-    /// The server carries everything out twice.
+    /// The server executes every call twice.
     AppliesTwice,
-    /// The first call of each client is never begun.
+    /// The first call of each client is never started.
     DoesNotBegin,
-    /// Clients do not say how a call ended.
+    /// Clients do not report the outcome of a call.
     SaysNothing,
-    /// The server carries nothing out that adds 2, and clients say that they do not know.
+    /// The server skips calls that add 2, and clients report an unknown outcome.
     LosesTwos,
-    /// Clients say that what succeeded was refused.
+    /// Clients report successful calls as rejected.
     Denies,
-    /// Clients say it 50 ms later.
+    /// Clients report outcomes 50 ms late.
     IsLate,
-    /// The counter is one behind, for server and client alike.
+    /// Both server and client report a counter value that is too low by one.
     IsBehind,
-    /// A write that came too late is said to have been carried out, by server and client alike.
+    /// Both server and client report a stale write as executed.
     IsOvertaken,
 }
 
@@ -105,7 +106,7 @@ fn written(reply: <Services as Service>::Reply) -> <Services as Service>::Reply 
 }
 
 impl Mutant {
-    /// What the layer says instead of this.
+    /// Returns the indications that the layer emits in place of this one.
     fn said(&mut self, said: Ind<Rpc<Services>>, fx: &mut impl Effects<Self>) {
         match (self.bug, said) {
             (Bug::AppliesTwice, Either::Right(executed)) => {
@@ -119,39 +120,39 @@ impl Mutant {
                 fx.indicate(Either::Right(first));
                 fx.indicate(Either::Right(Executed { effect, ..executed }));
             }
-            (Bug::SaysNothing, Either::Left(Progress::Ended { .. })) => (),
+            (Bug::SaysNothing, Either::Left(CallEvent::Ended { .. })) => (),
             (Bug::LosesTwos, Either::Right(executed)) if is_two(&executed.request) => (),
-            (Bug::LosesTwos, Either::Left(Progress::Ended { key, attempts, .. })) => {
-                let outcome = Outcome::Unknown;
-                fx.indicate(Either::Left(Progress::Ended {
+            (Bug::LosesTwos, Either::Left(CallEvent::Ended { key, attempts, .. })) => {
+                let outcome = CallOutcome::Unknown;
+                fx.indicate(Either::Left(CallEvent::Ended {
                     key,
                     outcome,
                     attempts,
                 }));
             }
-            (Bug::Denies, Either::Left(Progress::Ended { key, attempts, .. })) => {
-                let outcome = Outcome::Refused;
-                fx.indicate(Either::Left(Progress::Ended {
+            (Bug::Denies, Either::Left(CallEvent::Ended { key, attempts, .. })) => {
+                let outcome = CallOutcome::Refused;
+                fx.indicate(Either::Left(CallEvent::Ended {
                     key,
                     outcome,
                     attempts,
                 }));
             }
-            (Bug::IsLate, said @ Either::Left(Progress::Ended { .. })) => {
+            (Bug::IsLate, said @ Either::Left(CallEvent::Ended { .. })) => {
                 let place = u32::try_from(self.late.len()).expect("few calls");
                 self.late.push(said);
-                fx.arm(Either::Left(Delayed(place)), Span::from_millis(50));
+                fx.arm(Either::Left(Delayed(place)), SimDuration::from_millis(50));
             }
             (
                 Bug::IsBehind,
-                Either::Left(Progress::Ended {
+                Either::Left(CallEvent::Ended {
                     key,
-                    outcome: Outcome::Success(reply),
+                    outcome: CallOutcome::Success(reply),
                     attempts,
                 }),
             ) => {
-                let outcome = Outcome::Success(behind(reply));
-                fx.indicate(Either::Left(Progress::Ended {
+                let outcome = CallOutcome::Success(behind(reply));
+                fx.indicate(Either::Left(CallEvent::Ended {
                     key,
                     outcome,
                     attempts,
@@ -167,14 +168,14 @@ impl Mutant {
             }
             (
                 Bug::IsOvertaken,
-                Either::Left(Progress::Ended {
+                Either::Left(CallEvent::Ended {
                     key,
-                    outcome: Outcome::Success(reply),
+                    outcome: CallOutcome::Success(reply),
                     attempts,
                 }),
             ) => {
-                let outcome = Outcome::Success(written(reply));
-                fx.indicate(Either::Left(Progress::Ended {
+                let outcome = CallOutcome::Success(written(reply));
+                fx.indicate(Either::Left(CallEvent::Ended {
                     key,
                     outcome,
                     attempts,
@@ -209,11 +210,11 @@ impl Protocol for Mutant {
     }
 }
 
-/// The names of the properties that are violated if two clients call.
+/// Returns the violated properties of a run with two clients.
 fn violated(bug: Bug) -> Vec<&'static str> {
-    let policy = Policy {
-        deadline: Some(Span::from_millis(30)),
-        ..Policy::retrying(Span::from_millis(20), 3)
+    let policy = CallPolicy {
+        deadline: Some(SimDuration::from_millis(30)),
+        ..CallPolicy::retrying(SimDuration::from_millis(20), 3)
     };
     let mut sim = Sim::new(Setup::new(3, 1), |node| {
         let mutant = Mutant {
@@ -226,10 +227,10 @@ fn violated(bug: Bug) -> Vec<&'static str> {
     let add = |by| Either::Left(CounterRequest::Add(by));
     let lease = FencedRequest::Guarded {
         value: "a".into(),
-        term: Span::from_millis(1),
+        term: SimDuration::from_millis(1),
         fenced: true,
     };
-    // The second writes after its lease has been taken by the third.
+    // The second process writes after the third has taken over its lease.
     let write = |token| {
         Either::Right(FencedRequest::Write {
             value: "b".into(),
@@ -237,7 +238,7 @@ fn violated(bug: Bug) -> Vec<&'static str> {
             fenced: true,
         })
     };
-    let token = protocols::rpc::Token;
+    let token = protocols::rpc::FencingToken;
     for (ms, node, request) in [
         (0, 1, add(1)),
         (0, 2, add(2)),
@@ -248,20 +249,20 @@ fn violated(bug: Bug) -> Vec<&'static str> {
         (500, 1, write(token(1))),
     ] {
         sim.request(
-            Span::from_millis(ms),
+            SimDuration::from_millis(ms),
             NodeId(node),
             Either::Left(Call(request)),
         );
     }
     for about in ASKABLE {
         let property = checker::<Services>(about.name, 3).expect("it is a property of the port");
-        sim.watch(property, Span::from_secs(1));
+        sim.watch(property, SimDuration::from_secs(1));
     }
     let verdicts = sim.run().verdicts;
     let violated = ASKABLE
         .iter()
         .zip(verdicts)
-        .filter(|(_, verdict)| matches!(verdict.finding, Finding::Violated(_)));
+        .filter(|(_, verdict)| matches!(verdict.result, CheckResult::Violated(_)));
     violated.map(|(about, _)| about.name).collect()
 }
 
@@ -269,13 +270,13 @@ fn violated(bug: Bug) -> Vec<&'static str> {
 fn every_property_has_a_mutant() {
     for (bug, broken) in [
         (Bug::None, &[][..]),
-        // Exactly once is at most once, and more.
+        // Exactly-once implies at-most-once.
         (
             Bug::AppliesTwice,
             &["at_most_once_effect", "exactly_once_effect"],
         ),
         (Bug::DoesNotBegin, &["every_call_answered"]),
-        // Who does not answer does not keep a deadline either.
+        // A call that never completes also misses its deadline.
         (
             Bug::SaysNothing,
             &["every_call_answered", "deadline_respected"],
@@ -290,7 +291,7 @@ fn every_property_has_a_mutant() {
     }
 }
 
-/// A scenario in which three clients make 12 calls each, on a network as bad as can be.
+/// Returns a scenario in which three clients make 12 calls each on a highly unreliable network.
 fn bad_network(seed: u64, protocol: &str, faults: &str) -> String {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let (loss, duplicate) = (random.random_range(0..=40), random.random_range(0..=40));
@@ -323,20 +324,20 @@ fn scenario(text: &str) -> Scenario {
     let mut sources = Sources::new();
     let file = sources.add("rpc.ron", text);
     let reading = read(&sources, file, &Overrides::default(), shipped().entries());
-    let problems = &reading.problems;
+    let problems = &reading.diagnostics;
     reading
         .scenario
         .unwrap_or_else(|| panic!("{problems:?}\n{text}"))
 }
 
 fn run(text: &str) -> Run {
-    scenarios::run::run(&scenario(text), Options::default())
+    scenarios::run::run(&scenario(text), RunOptions::default())
 }
 
-/// Partitions and crashes of the server, some of them after a number of effects.
+/// Returns partitions and server crashes, some of them triggered after a number of effects.
 fn faults(seed: u64) -> String {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
-    // The network has the first stream: how much it loses tells nothing of the faults.
+    // The network uses the first random stream, so its loss rate is independent of the faults.
     random.set_stream(1);
     let mut text = String::new();
     if random.random() {
@@ -366,9 +367,9 @@ fn effects_are_exactly_once_on_a_thousand_bad_networks() {
         let text = bad_network(seed, "", &faults(seed));
         let run = run(&text);
         let broken: Vec<_> = run
-            .findings
+            .assertions
             .iter()
-            .filter(|finding| !finding.is_fine())
+            .filter(|finding| !finding.is_as_expected())
             .collect();
         assert_eq!(run.verdict, Verdict::Pass, "{broken:?}\n{text}");
         crashed += u32::from(!run.crashed.is_empty() || run.metrics.counters.recoveries > 0);
@@ -376,7 +377,7 @@ fn effects_are_exactly_once_on_a_thousand_bad_networks() {
     assert!(crashed > 500, "the server crashed in {crashed} runs");
 }
 
-/// The write is one effect, what is said and the answer two more: a crash may fall between any two.
+/// The write, the indication and the reply are three effects, and a crash may occur between any two.
 #[test]
 fn effects_are_exactly_once_wherever_the_server_crashes() {
     for effect in 1..=150 {
@@ -389,7 +390,7 @@ fn effects_are_exactly_once_wherever_the_server_crashes() {
     }
 }
 
-/// A variant of a file of the library, with this seed.
+/// Returns a variant of a library scenario with the given seed.
 fn shipped_run(path: &str, variant: &str, seed: u64) -> Run {
     let text =
         std::fs::read_to_string(format!("../scenarios/rpc/{path}.ron")).expect("it is there");
@@ -401,17 +402,17 @@ fn shipped_run(path: &str, variant: &str, seed: u64) -> Run {
         ..Overrides::default()
     };
     let reading = read(&sources, file, &overrides, shipped().entries());
-    let problems = &reading.problems;
+    let problems = &reading.diagnostics;
     let scenario = reading.scenario.unwrap_or_else(|| panic!("{problems:?}"));
-    scenarios::run::run(&scenario, Options::default())
+    scenarios::run::run(&scenario, RunOptions::default())
 }
 
-/// Without the key, the disk, or the time to remember, some seed applies a call twice: in the scenarios that say so, and on
-/// bad networks.
+/// Without idempotency keys, persistence or sufficient retention, some seed applies a call twice, both in the library
+/// scenarios and on unreliable networks.
 #[test]
-fn what_exactly_once_stands_on_cannot_be_left_out() {
+fn exactly_once_requires_keys_persistence_and_retention() {
     let twice = |run: &Run| {
-        let mut findings = run.findings.iter();
+        let mut findings = run.assertions.iter();
         findings.any(|it| it.subject == "at_most_once_effect" && it.is_violation())
     };
     for (path, variant) in [
@@ -447,56 +448,57 @@ fn memory_is_bounded_in_a_million_calls() {
     memory_is_bounded(1_000_000);
 }
 
-/// What clients and servers hold does not grow with what they have done. Some of the replies get lost.
+/// Client and server state does not grow with the number of calls, even if some replies are lost.
 fn memory_is_bounded(calls: u64) {
     let mut setup = Setup::new(5, 1);
-    setup.network.law.latency = Delay::Fixed(Span::from_micros(100))
+    setup.network.default_channel.latency = Delay::Fixed(SimDuration::from_micros(100))
         .sampler()
         .expect("a law");
-    setup.network.law.loss = Loss::Bernoulli(Probability::ratio(1, 100).expect("a probability"));
-    setup.limits.events = u64::MAX;
-    setup.limits.at = Span::MAX;
-    setup.limits.memory = 1 << 20;
-    // While a call backs off, replies to later ones are kept: a long wait would fill the table.
-    let millisecond = Span::from_millis(1);
-    let policy = Policy {
+    setup.network.default_channel.loss =
+        Loss::Bernoulli(Probability::ratio(1, 100).expect("a probability"));
+    setup.limits.max_events = u64::MAX;
+    setup.limits.max_time = SimDuration::MAX;
+    setup.limits.max_memory = 1 << 20;
+    // While a call backs off, replies to later calls are retained, so a long backoff would fill the table.
+    let millisecond = SimDuration::from_millis(1);
+    let policy = CallPolicy {
         backoff: Backoff::exponential(millisecond, millisecond),
-        ..Policy::retrying(millisecond, 1_000)
+        ..CallPolicy::retrying(millisecond, 1_000)
     };
     let mut sim: Sim<'_, Process> = Sim::new(setup, |node| process(node, &policy));
-    sim.job(Job {
-        at: Span::ZERO,
+    sim.add_job(Job {
+        at: SimDuration::ZERO,
         repeat: Some(Repeat {
-            every: Every::Period(Span::from_micros(500)),
+            every: Interarrival::Period(SimDuration::from_micros(500)),
             ramp: None,
-            until: Span::MAX,
+            until: SimDuration::MAX,
             count: calls / 4,
         }),
         nodes: (1..5).map(NodeId).collect(),
         request: Either::Left(Call(Either::Left(CounterRequest::Add(1)))),
-        again: |request, _| request.clone(),
+        nth_request: |request, _| request.clone(),
     });
     let exactly_once = checker::<Services>("exactly_once_effect", 5).expect("a property");
-    sim.watch(exactly_once, Span::from_secs(60));
+    sim.watch(exactly_once, SimDuration::from_secs(60));
     let outcome = sim.run();
     assert!(
-        matches!(outcome.verdicts[0].finding, Finding::Held(_)),
+        matches!(outcome.verdicts[0].result, CheckResult::Held(_)),
         "{:?}",
         outcome.verdicts
     );
     assert_eq!(outcome.counters.requests, calls);
     for node in (0..5).map(NodeId) {
         match sim.node(node) {
-            Either::Left(client) => assert_eq!(client.under_way(), 0),
+            Either::Left(client) => assert_eq!(client.in_flight(), 0),
             Either::Right(server) => {
-                let (under_way, remembered) = (server.under_way(), server.remembered());
+                let (under_way, remembered) = (server.in_flight(), server.completion_records());
                 assert_eq!(under_way, 0);
-                // Of each client the last, and what its next call has not told yet.
+                // Per client, the last reply and those that its next call has not yet acknowledged.
                 assert!(remembered <= 4 * 4, "{remembered} replies are remembered");
             }
         }
     }
-    // Fewer than a few hundred entries were ever in flight or armed.
+    // In-flight messages and armed timers never exceeded a few hundred entries.
     assert!(
         outcome.counters.pending_max < 1_000,
         "{}",

@@ -1,25 +1,27 @@
-//! The runner: verdicts that are neither pass nor fail, and what it says about them.
+//! The runner: verdicts other than pass and fail, and how they are reported.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use protocols::multicast::{BestEffort, Cast, Deliver, Multicast};
-use scenarios::format::{About, Fields, Mark, Messages, Overrides, Sources, read};
-use scenarios::recipe::Recipe;
+use protocols::multicast::{BestEffort, Broadcast, Deliver, Multicast};
+use scenarios::format::{
+    Fields, MarkInfo, MessageComplexity, Overrides, ProtocolInfo, Sources, read,
+};
+use scenarios::protocol_spec::ProtocolSpec;
 use scenarios::registry::Registry;
-use scenarios::run::{Options, Run, Status, Verdict, run};
+use scenarios::run::{AssertionStatus, Run, RunOptions, Verdict, run};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 
-/// What is wrong with the protocol.
+/// The bug in the test protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Bug {
-    /// It breaks an invariant of its own when node 1 hears something.
+    /// Panics on an internal invariant when node 1 receives a message.
     Panics,
-    /// It keeps state outside itself, so that a second run is another one.
+    /// Keeps global state, so a second run differs from the first.
     Remembers,
     /// It delivers the value of a global counter, so every run violates `no_creation` differently.
     Counts,
-    /// It tells itself something for ever.
+    /// Sends messages to itself forever.
     NeverRests,
 }
 
@@ -38,7 +40,7 @@ impl Protocol for Buggy {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Cast(text)) => fx.send(Group::Others, text),
+            Event::Request(Broadcast(text)) => fx.send(Group::Others, text),
             Event::Indication(Arrival { from, msg }) => {
                 match self.0 {
                     Bug::Panics => assert!(fx.me() != NodeId(1), "node 1 hears nothing"),
@@ -71,15 +73,15 @@ macro_rules! buggy {
         #[derive(Clone, Debug)]
         struct $name;
 
-        impl Recipe for $name {
-            const ABOUT: About = About {
+        impl ProtocolSpec for $name {
+            const ABOUT: ProtocolInfo = ProtocolInfo {
                 name: stringify!($name),
-                what: "made to fail",
-                messages: Messages::About("?"),
+                description: "made to fail",
+                messages: MessageComplexity::Approximate("?"),
                 source: "",
                 layers: &["Buggy"],
             };
-            const MARKS: &'static [Mark] = &[];
+            const MARKS: &'static [MarkInfo] = &[];
             type Port = Multicast<Text, BestEffort>;
             type Message = Text;
             type Links = FairLoss;
@@ -102,7 +104,7 @@ fn buggy() -> Registry {
     buggy.with::<Remembers>().with::<NeverRests>()
 }
 
-fn run_it(protocol: &str, rest: &str, options: Options) -> Run {
+fn run_it(protocol: &str, rest: &str, options: RunOptions) -> Run {
     let text = format!(
         "Scenario(name: \"sick\", nodes: 3, protocol: {protocol}, \
          workload: [(at: \"1ms\", node: 0, do: Multicast(\"hello\"))], {rest})"
@@ -113,18 +115,18 @@ fn run_it(protocol: &str, rest: &str, options: Options) -> Run {
     run(
         &reading
             .scenario
-            .unwrap_or_else(|| panic!("{:?}", reading.problems)),
+            .unwrap_or_else(|| panic!("{:?}", reading.diagnostics)),
         options,
     )
 }
 
-/// A panic is a finding about the protocol: where it was, and what it said.
+/// A panic is reported as a protocol failure, with its location and message.
 #[test]
 fn a_panic_is_reported_with_its_event() {
     let run = run_it(
         "Panics",
         "expect: [\"always no_duplication\"]",
-        Options::default(),
+        RunOptions::default(),
     );
     assert_eq!(run.verdict, Verdict::Panicked);
     let panicked = run.panicked.expect("it panicked");
@@ -132,8 +134,16 @@ fn a_panic_is_reported_with_its_event() {
         (panicked.message.as_str(), panicked.at.at.as_nanos()),
         ("node 1 hears nothing", 2_000_000)
     );
-    let why: Vec<&str> = panicked.why.iter().map(|it| it.text.as_str()).collect();
-    for step in ["node 0 was asked", "node 0 sent", "node 1 received"] {
+    let why: Vec<&str> = panicked
+        .explanation
+        .iter()
+        .map(|it| it.text.as_str())
+        .collect();
+    for step in [
+        "node 0 received the request",
+        "node 0 sent",
+        "node 1 received",
+    ] {
         assert!(why.iter().any(|text| text.contains(step)), "{why:?}");
     }
 }
@@ -143,25 +153,25 @@ fn a_violation_that_does_not_repeat_is_not_explained() {
     let run = run_it(
         "Counts",
         r#"expect: ["always no_creation"]"#,
-        Options::default(),
+        RunOptions::default(),
     );
     assert_eq!(run.verdict, Verdict::Nondeterministic);
-    assert!(run.findings[0].is_violation() && run.findings[0].why.is_empty());
+    assert!(run.assertions[0].is_violation() && run.assertions[0].explanation.is_empty());
 }
 
-/// State outside the protocol makes a second run another one; the first different event is shown.
+/// Global state makes a second run diverge, and the report shows the first differing event.
 #[test]
 fn nondeterminism_is_found_and_shown() {
     let run = run_it(
         "Remembers",
         "trace: Full",
-        Options {
-            twice: true,
-            ..Options::default()
+        RunOptions {
+            check_determinism: true,
+            ..RunOptions::default()
         },
     );
     assert_eq!(run.verdict, Verdict::Nondeterministic);
-    let difference = run.difference.expect("the runs differ");
+    let difference = run.divergence.expect("the runs differ");
     assert_ne!(difference.fingerprints[0], difference.fingerprints[1]);
     assert!(
         difference
@@ -173,38 +183,45 @@ fn nondeterminism_is_found_and_shown() {
     );
 }
 
-/// A budget that ends a run leaves what is still owed undecided; what was broken before stays broken.
+/// When a budget ends a run, pending obligations are inconclusive, and earlier violations remain violations.
 #[test]
 fn budgets_make_liveness_inconclusive() {
     for stop in ["(at: \"20ms\")", "(events: 40)", "(memory: \"200B\")"] {
         let rest = format!("stop: {stop}, expect: [\"eventually quiescent within 1min\"]");
-        let run = run_it("NeverRests", &rest, Options::default());
+        let run = run_it("NeverRests", &rest, RunOptions::default());
         assert!(
             run.verdict == Verdict::Inconclusive,
             "{stop}: {:?}",
-            run.findings
+            run.assertions
         );
     }
     let rest = "stop: (at: \"20ms\"), expect: [\"eventually quiescent within 1min\", \"always no_duplication\"]";
-    let run = run_it("NeverRests", rest, Options::default());
-    let statuses: Vec<Status> = run.findings.iter().map(|finding| finding.status).collect();
+    let run = run_it("NeverRests", rest, RunOptions::default());
+    let statuses: Vec<AssertionStatus> = run
+        .assertions
+        .iter()
+        .map(|finding| finding.status)
+        .collect();
     assert_eq!(
         (run.verdict, statuses),
-        (Verdict::Fail, vec![Status::Pending, Status::Violated])
+        (
+            Verdict::Fail,
+            vec![AssertionStatus::Pending, AssertionStatus::Violated]
+        )
     );
 }
 
-/// Whoever forgets the bound on liveness is told when the bound has passed within the run.
+/// A liveness bound that expires during the run is reported as a violation.
 #[test]
-fn a_bound_that_passed_is_a_violation() {
+fn expired_bound_is_a_violation() {
     let rest = "stop: (at: \"2s\", when: Never), expect: [\"eventually quiescent within 1s\"]";
     assert_eq!(
-        run_it("NeverRests", rest, Options::default()).verdict,
+        run_it("NeverRests", rest, RunOptions::default()).verdict,
         Verdict::Fail
     );
 }
 
-/// Runs a scenario of shipped protocols.
+/// Runs a scenario that uses built-in protocols.
 fn run_shipped(text: &str) -> Run {
     let mut sources = Sources::new();
     let file = sources.add("shipped.ron", text);
@@ -216,8 +233,8 @@ fn run_shipped(text: &str) -> Run {
     );
     let scenario = reading
         .scenario
-        .unwrap_or_else(|| panic!("{:?}", reading.problems));
-    scenarios::run::run(&scenario, Options::default())
+        .unwrap_or_else(|| panic!("{:?}", reading.diagnostics));
+    scenarios::run::run(&scenario, RunOptions::default())
 }
 
 fn shipped(rest: &str) -> Run {
@@ -229,19 +246,19 @@ fn shipped(rest: &str) -> Run {
 
 const CAST: &str = "workload: [(at: \"1ms\", node: 0, do: Multicast(\"hello\"))]";
 
-/// A run that a budget ended has proven nothing of what held so far, and of what was meant to break. At a time that the scenario
-/// names, what held has held.
+/// If a budget ends a run, properties that held so far and expected violations are inconclusive. If the run ends at the
+/// scenario's own time limit, properties that held so far pass.
 #[test]
-fn a_budget_leaves_promises_undecided() {
+fn budget_makes_properties_inconclusive() {
     let rest = "expect: [\"always no_duplication\"]";
     for (stop, verdict) in [
         ("events: 100", Verdict::Inconclusive),
         ("at: \"4ms\"", Verdict::Pass),
     ] {
         let run = shipped(&format!("{CAST}, stop: ({stop}), {rest}"));
-        assert_eq!(run.verdict, verdict, "{stop}: {:?}", run.findings);
+        assert_eq!(run.verdict, verdict, "{stop}: {:?}", run.assertions);
     }
-    // Figures only grow: what has passed its bound stays past it, and what has not reached it yet still may.
+    // These metrics only grow: one that exceeds its bound stays above it, and one below its bound may still reach it.
     for (sentence, verdict) in [
         ("messages >= 300", Verdict::Inconclusive),
         ("messages == 380", Verdict::Inconclusive),
@@ -253,14 +270,18 @@ fn a_budget_leaves_promises_undecided() {
         let run = shipped(&format!(
             "{CAST}, stop: (events: 100), expect: [\"{sentence}\"]"
         ));
-        assert_eq!(run.verdict, verdict, "{sentence}: {}", run.findings[0].said);
+        assert_eq!(
+            run.verdict, verdict,
+            "{sentence}: {}",
+            run.assertions[0].detail
+        );
     }
     let meant = "expect: [\"always no_duplication\"], expect_violation: [\"no_duplication\"]";
     let run = shipped(&format!("{CAST}, stop: (events: 100), {meant}"));
     assert_eq!(run.verdict, Verdict::Inconclusive);
 }
 
-/// One cast that everybody has after 10 ms, and node 1 after 70 ms.
+/// One multicast that reaches node 1 after 70 ms and all other nodes after 10 ms.
 fn latencies(rest: &str) -> Run {
     run_shipped(&format!(
         "Scenario(name: \"late\", nodes: 20, protocol: BestEffortMulticast, links: Assumed(Reliable), \
@@ -268,7 +289,7 @@ fn latencies(rest: &str) -> Run {
     ))
 }
 
-/// Nineteen latencies: by nearest rank the largest of them is the 95th percentile, and not yet the 90th.
+/// With nineteen latencies, the largest is the nearest-rank 95th percentile, but not the 90th.
 #[test]
 fn latencies_are_measured_if_asked_for() {
     let sentences = [
@@ -277,7 +298,7 @@ fn latencies_are_measured_if_asked_for() {
         ("p90(delivery_latency) == 10ms", "10ms == 10ms"),
         ("p95(delivery_latency) == 70ms", "70ms == 70ms"),
         ("max(delivery_latency) == 70ms", "70ms == 70ms"),
-        ("mean(delivery_latency) < 14ms", "13.157895ms < 14ms"),
+        ("mean(delivery_latency) < 14ms", "13.2ms < 14ms"),
         ("p999(delivery_latency) <= 50ms", "70ms is not <= 50ms"),
     ];
     let asked: Vec<String> = sentences
@@ -286,9 +307,9 @@ fn latencies_are_measured_if_asked_for() {
         .collect();
     let run = latencies(&format!("{CAST}, expect: [{}]", asked.join(", ")));
     let said: Vec<&str> = run
-        .findings
+        .assertions
         .iter()
-        .map(|finding| finding.said.as_str())
+        .map(|finding| finding.detail.as_str())
         .collect();
     assert_eq!(said, sentences.map(|(_, said)| said));
     assert_eq!(run.verdict, Verdict::Fail);
@@ -303,17 +324,17 @@ fn latencies_are_measured_if_asked_for() {
     );
     let run = latencies("expect: [\"p99(delivery_latency) <= 1s\"]");
     assert_eq!(
-        run.findings[0].status,
-        Status::NotExercised,
+        run.assertions[0].status,
+        AssertionStatus::NotExercised,
         "nothing was cast"
     );
     assert_eq!(sampled(&run), [("delivery_latency_ns".to_owned(), 0)]);
 }
 
-/// Of a run that was cut short the largest is at least as large in the end, and the smallest at most as large; anything else
-/// may change either way.
+/// In a truncated run, the maximum could only have grown and the minimum only shrunk. Other statistics could change in
+/// either direction.
 #[test]
-fn a_budget_leaves_statistics_undecided() {
+fn budget_makes_statistics_inconclusive() {
     for (sentence, verdict) in [
         ("max(delivery_latency) <= 5ms", Verdict::Fail),
         ("max(delivery_latency) == 5ms", Verdict::Fail),
@@ -327,14 +348,18 @@ fn a_budget_leaves_statistics_undecided() {
         let run = latencies(&format!(
             "{CAST}, stop: (at: \"20ms\"), expect: [\"{sentence}\"]"
         ));
-        assert_eq!(run.verdict, verdict, "{sentence}: {}", run.findings[0].said);
+        assert_eq!(
+            run.verdict, verdict,
+            "{sentence}: {}",
+            run.assertions[0].detail
+        );
     }
 }
 
-/// Who is cut off may keep its promises once that is over: if a budget ends the run before, they are undecided. Where it is never over,
-/// nobody has to wait for that.
+/// A partitioned node may meet its obligations after the partition heals, so they are inconclusive if a budget ends the
+/// run first. This does not apply to a permanent partition.
 #[test]
-fn a_budget_amid_trouble_leaves_promises_undecided() {
+fn budget_during_fault_makes_properties_inconclusive() {
     for (heal, verdict) in [
         (", heal: \"60s\"", Verdict::Inconclusive),
         ("", Verdict::Fail),
@@ -344,13 +369,13 @@ fn a_budget_amid_trouble_leaves_promises_undecided() {
              faults: [Isolate(node: 1, at: \"10s\"{heal})], stop: (at: \"5min\", events: 600), \
              expect: [\"eventually eventual_strong_accuracy within 10s\"])"
         ));
-        assert_eq!(run.verdict, verdict, "{heal}: {:?}", run.findings);
+        assert_eq!(run.verdict, verdict, "{heal}: {:?}", run.assertions);
     }
 }
 
-/// What is meant to break must be asked: a `where` that is false hides nothing.
+/// An expected violation must be checked: a false `where` condition cannot hide it.
 #[test]
-fn an_expected_violation_that_nobody_asks_for_shows_nothing() {
+fn unchecked_expected_violation_does_not_pass() {
     let rest = "expect: [\"eventually agreement within 1s where n > 99\", \"sometimes relay_saved_a_node\"], \
                 params: { \"n\": 1 }, expect_violation: [\"agreement\"]";
     assert_eq!(
@@ -359,7 +384,7 @@ fn an_expected_violation_that_nobody_asks_for_shows_nothing() {
     );
 }
 
-/// A property can be a goal: it must find something to judge, and keep its promise.
+/// A property can be the goal of `sometimes`. It must then hold non-vacuously.
 #[test]
 fn sometimes_takes_properties_too() {
     let asked = "expect: [\"sometimes agreement\"]";
@@ -371,9 +396,9 @@ fn sometimes_takes_properties_too() {
     );
 }
 
-/// Taking a fault out of the list leaves the draws of the others: who is hit, and when.
+/// Removing a fault from the list does not change the targets or times drawn for the others.
 #[test]
-fn faults_keep_their_draws_wherever_they_stand() {
+fn fault_draws_do_not_depend_on_list_position() {
     let crash = "Crash(node: Random(count: 3), between: (\"1ms\", \"9ms\"))";
     let first = "Crash(node: 19, at: \"20ms\")";
     let alone = shipped(&format!("{CAST}, faults: [{crash}]")).crashed;
@@ -391,27 +416,27 @@ fn faults_keep_their_draws_wherever_they_stand() {
     };
     assert_eq!(times(&alone), times(&second));
     assert_eq!((alone.len(), second.len()), (3, 4));
-    // The same fault twice strikes twice, each time with draws of its own.
+    // A fault that is listed twice fires twice, with independent draws.
     let twice = shipped(&format!("{CAST}, faults: [{crash}, {crash}]")).crashed;
     assert!(twice.len() > 3, "{twice:?}");
 }
 
-/// A bounded memory of what happened must not merge what a job repeats.
+/// A bounded history must not merge the repeated messages of a periodic job.
 #[test]
-fn repeated_casts_are_messages_of_their_own() {
+fn repeated_broadcasts_are_distinct_messages() {
     let run = shipped(
         "workload: [(every: \"10ms\", from: \"0s\", until: \"50ms\", node: 0, do: Multicast(\"tick\"))], \
          expect: [\"eventually agreement within 1s\", \"always no_duplication\"]",
     );
     assert_eq!(run.verdict, Verdict::Pass);
     assert!(
-        run.findings[0].said.starts_with("5 messages"),
+        run.assertions[0].detail.starts_with("5 messages"),
         "{}",
-        run.findings[0].said
+        run.assertions[0].detail
     );
 }
 
-/// What a run of `nodes` says of more faults than `protocol` bears.
+/// Returns the warning for a run of `nodes` with more faults than `protocol` tolerates.
 fn too_many_faulty(protocol: &str, nodes: u32, faults: &str, more: &str) -> Option<(u32, u32)> {
     let links = match protocol {
         "UniformMajorityAck" => "Reliable",
@@ -422,12 +447,12 @@ fn too_many_faulty(protocol: &str, nodes: u32, faults: &str, more: &str) -> Opti
          {CAST}, faults: [{faults}], stop: (at: \"5s\"), {more})"
     ));
     let found = run.too_many_faulty?;
-    Some((found.faulty, found.bears.faulty))
+    Some((found.faulty, found.tolerance.max_faulty))
 }
 
-/// A protocol that bears f faulty nodes promises nothing if there are more, and whoever did not mean that is told so.
+/// A protocol that tolerates f faulty nodes guarantees nothing with more. The runner warns if that looks unintended.
 #[test]
-fn more_faults_than_are_borne_are_told() {
+fn exceeding_fault_tolerance_is_reported() {
     let traitors = "Byzantine(node: [2, 3], behaviour: [Silent()])";
     for protocol in ["Bracha", "AuthenticatedEcho", "SignedEcho"] {
         assert_eq!(too_many_faulty(protocol, 4, traitors, ""), Some((2, 1)));

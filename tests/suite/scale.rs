@@ -1,4 +1,4 @@
-//! The largest scenarios of the library, which are too large for any build but a release:
+//! The largest library scenarios, which need a release build:
 //!
 //! ```text
 //! cargo test --release -p stormglass-tests scale -- --ignored
@@ -9,7 +9,7 @@ use shipped::shipped;
 
 use crate::golden::all_files;
 
-/// No run of a million gossiping nodes needs more.
+/// Memory limit for a gossip run with a million nodes.
 #[cfg(target_os = "linux")]
 const PEAK_MAX_KIB: u64 = 256 << 10;
 
@@ -26,7 +26,7 @@ fn the_large_scenarios_hold() {
     }
 }
 
-/// Most memory that this process has ever had resident, as Linux tells it.
+/// Returns the peak resident set size of this process, as reported by Linux.
 #[cfg(target_os = "linux")]
 fn peak_kib() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").expect("it is Linux");
@@ -36,7 +36,7 @@ fn peak_kib() -> u64 {
         .expect("a number of KiB")
 }
 
-/// A process of its own, for its peak is to be that of this run alone.
+/// Runs in a separate process, so that the peak memory reflects only this run.
 #[cfg(target_os = "linux")]
 #[test]
 #[ignore = "release suite: a million nodes"]

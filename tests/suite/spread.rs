@@ -1,18 +1,18 @@
-//! The figures of a spread move exactly when they must: each mutant moves its own and no other.
+//! Gossip dissemination metrics: each mutant changes its own metric and no other.
 
 use protocols::gossip::{Data, Fanout, Push};
-use protocols::link::Assumed;
-use protocols::multicast::property::Spread;
-use protocols::multicast::{Cast, Multicast, Probabilistic};
-use scenarios::metrics::{Figure, Metrics};
+use protocols::link::AssumedLink;
+use protocols::multicast::property::Dissemination;
+use protocols::multicast::{Broadcast, Multicast, Probabilistic};
+use scenarios::metrics::{MetricValue, Metrics};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;
 use sim_core::sim::{Fault, Setup, Sim, Trigger};
 
 const NODES: u32 = 5;
-const PERIOD: Span = Span::from_millis(100);
+const PERIOD: SimDuration = SimDuration::from_millis(100);
 
-/// What is wrong with a gossip that tells everybody.
+/// A bug in a gossip protocol that sends to all nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Bug {
     None,
@@ -20,19 +20,19 @@ enum Bug {
     KeepsBack,
     /// Node 2 delivers everything twice.
     DeliversTwice,
-    /// Node 2 also delivers what nobody has cast.
+    /// Node 2 also delivers a message that was never broadcast.
     Invents,
     /// Node 2 delivers three rounds late.
     Late,
-    /// Everybody sends every copy twice.
+    /// Every node sends every copy twice.
     SendsTwice,
 }
 
-/// Above the gossip.
+/// The layer above the gossip protocol.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Above(Bug);
 
-/// One delivery that waits. There is but one cast.
+/// The delayed delivery. There is only one broadcast.
 const LATE: u8 = 7;
 
 impl Protocol for Above {
@@ -71,7 +71,7 @@ impl Protocol for Above {
     }
 }
 
-/// Below it.
+/// The layer below the gossip protocol.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Below(Bug);
 
@@ -97,41 +97,50 @@ impl Protocol for Below {
 }
 
 /// Delivery ratio, residue, traffic and rounds.
-fn figures(bug: Bug, casts: u32, fault: Option<Fault>) -> [Option<Figure>; 4] {
+fn figures(bug: Bug, casts: u32, fault: Option<Fault>) -> [Option<MetricValue>; 4] {
     let mut setup = Setup::new(NODES, 1);
-    setup.network.law.latency = Delay::Fixed(Span::from_millis(10))
+    setup.network.default_channel.latency = Delay::Fixed(SimDuration::from_millis(10))
         .sampler()
         .expect("a law");
-    setup.counted = 1;
+    setup.counted_faults = 1;
     setup.faults.extend(fault);
     let program = |_| {
         Above(bug)
             .over(Push::new(Fanout::Fixed(NODES - 1)))
             .over(Below(bug))
-            .over(Assumed::new())
+            .over(AssumedLink::new())
     };
     let mut sim = Sim::new(setup, program);
     for place in 0..casts {
-        let at = Span::from_millis(95 + u64::from(place));
+        let at = SimDuration::from_millis(95 + u64::from(place));
         sim.request(
             at,
             NodeId(0),
-            Cast(LATE + u8::try_from(place).expect("few")),
+            Broadcast(LATE + u8::try_from(place).expect("few")),
         );
     }
-    sim.watch(Box::new(Spread::new(NODES, Some(PERIOD))), Span::MAX);
-    let metrics = Metrics::of(&sim.run(), NODES, None, Spread::<u8>::METRICS.to_vec());
+    sim.watch(
+        Box::new(Dissemination::new(NODES, Some(PERIOD))),
+        SimDuration::MAX,
+    );
+    let metrics = Metrics::of(
+        &sim.run(),
+        NODES,
+        None,
+        Dissemination::<u8>::METRICS.to_vec(),
+    );
     ["delivery_ratio", "residue", "traffic", "rounds"].map(|name| metrics.get(name))
 }
 
-fn of(part: u64, whole: u64) -> Option<Figure> {
-    Some(Figure::Ratio(part, whole))
+fn of(part: u64, whole: u64) -> Option<MetricValue> {
+    Some(MetricValue::Ratio(part, whole))
 }
 
 #[test]
-fn each_figure_moves_exactly_when_it_must() {
-    // Cast in round 0, delivered by the caster at once and by the others in round 1; four copies from each of five.
-    let (all, none, copies, rounds) = (of(5, 5), of(0, 5), of(20, 5), Some(Figure::Whole(1)));
+fn each_mutant_changes_only_its_metric() {
+    // The sender broadcasts and delivers in round 0, and the others deliver in round 1. Each of five nodes sends four
+    // copies.
+    let (all, none, copies, rounds) = (of(5, 5), of(0, 5), of(20, 5), Some(MetricValue::Whole(1)));
     let whole = [all, none, copies, rounds];
     assert_eq!(figures(Bug::None, 1, None), whole);
     assert_eq!(
@@ -142,7 +151,7 @@ fn each_figure_moves_exactly_when_it_must() {
     assert_eq!(figures(Bug::Invents, 1, None), whole);
     assert_eq!(
         figures(Bug::Late, 1, None),
-        [all, none, copies, Some(Figure::Whole(4))]
+        [all, none, copies, Some(MetricValue::Whole(4))]
     );
     assert_eq!(
         figures(Bug::SendsTwice, 1, None),
@@ -151,7 +160,7 @@ fn each_figure_moves_exactly_when_it_must() {
 }
 
 #[test]
-fn nothing_is_due_to_who_crashed_and_each_cast_counts() {
+fn metrics_exclude_crashed_nodes_and_count_each_broadcast() {
     let crash = Fault::crash(0, NodeId(3), Trigger::Start);
     let [ratio, residue, ..] = figures(Bug::None, 1, Some(crash.clone()));
     assert_eq!([ratio, residue], [of(4, 4), of(0, 4)]);
@@ -160,6 +169,6 @@ fn nothing_is_due_to_who_crashed_and_each_cast_counts() {
 }
 
 #[test]
-fn a_run_without_casts_has_no_figures() {
+fn run_without_broadcasts_has_no_metrics() {
     assert_eq!(figures(Bug::None, 0, None), [None; 4]);
 }

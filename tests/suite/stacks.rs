@@ -1,15 +1,16 @@
-//! How layers compose: requests go down at once, indications wait, timers and disks find their layer, roles keep apart.
+//! Layer composition: requests go down immediately, indications are queued, timers and disk writes are routed to their
+//! layer, and roles are isolated.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use sim_core::kernel::disk::Pair;
+use sim_core::kernel::disk::DiskPair;
 use sim_core::kernel::port::Ind;
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::rig::Rig;
+use sim_core::kernel::test_harness::TestHarness;
 use sim_core::sim::{Setup, Sim};
 
-/// A port of plain numbers, numbered so that ports of different heights differ.
+/// A port that carries numbers. Its index gives each level of the stack a distinct port type.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Numbers<const HEIGHT: u8>;
 
@@ -18,7 +19,7 @@ impl<const HEIGHT: u8> Port for Numbers<HEIGHT> {
     type Indication = u32;
 }
 
-/// A layer that passes everything on and keeps a diary of the order in which it was called.
+/// A pass-through layer that logs the order of its calls.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Diary<const ABOVE: u8, const BELOW: u8>(Vec<String>);
 
@@ -58,7 +59,7 @@ impl<const ABOVE: u8, const BELOW: u8> Protocol for Diary<ABOVE, BELOW> {
                 fx.request(n);
                 self.0.push(format!("asked {n}"));
                 fx.indicate(n);
-                fx.arm(Alarm(ABOVE), Span::from_millis(1));
+                fx.arm(Alarm(ABOVE), SimDuration::from_millis(1));
                 fx.persist(n);
             }
             Event::Indication(n) => self.0.push(format!("told {n}")),
@@ -73,15 +74,15 @@ fn two() -> Two {
     Diary::default().over(Diary::default())
 }
 
-/// What the lower layer says while the upper one runs waits until that one has returned: no handler is re-entered.
+/// Indications from the lower layer are queued until the upper handler returns, so no handler is reentered.
 #[test]
 fn requests_go_down_at_once_and_indications_wait() {
-    let mut rig = Rig::new(two());
+    let mut rig = TestHarness::new(two());
     rig.request(7);
     assert_eq!(rig.layer.upper.0, ["request 7", "asked 7", "told 7"]);
     assert_eq!(rig.layer.lower.0, ["request 7", "asked 7"]);
-    let (millisecond, upper, lower) = (Span::from_millis(1), Either::Left, Either::Right);
-    // One list of effects: those of the lower layer where the upper one called it.
+    let (millisecond, upper, lower) = (SimDuration::from_millis(1), Either::Left, Either::Right);
+    // Both layers share one effect list. The lower layer's effects appear at the point where it was called.
     let effects: [Effect<Two>; 6] = [
         Effect::Request(7),
         Effect::Arm(lower(Alarm(1)), millisecond),
@@ -94,8 +95,8 @@ fn requests_go_down_at_once_and_indications_wait() {
 }
 
 #[test]
-fn timers_find_their_layer() {
-    let mut rig = Rig::new(two());
+fn timers_are_routed_to_their_layer() {
+    let mut rig = TestHarness::new(two());
     rig.timer(Either::Right(Alarm(1)))
         .timer(Either::Left(Alarm(2)));
     assert_eq!(
@@ -104,11 +105,11 @@ fn timers_find_their_layer() {
     );
 }
 
-/// From the bottom up, each with its half of the disk; what the lower layer says while it boots waits for the upper.
+/// Layers boot bottom-up, each with its part of the disk. Indications during boot are queued for the upper layer.
 #[test]
-fn boots_from_the_bottom_up_with_each_its_disk() {
-    let mut rig = Rig::new(two());
-    let disk = Pair {
+fn layers_boot_bottom_up_with_own_disk_state() {
+    let mut rig = TestHarness::new(two());
+    let disk = DiskPair {
         upper: Notes(vec![2]),
         lower: Notes(vec![1]),
     };
@@ -121,14 +122,14 @@ fn boots_from_the_bottom_up_with_each_its_disk() {
 }
 
 #[test]
-fn writes_find_their_half_of_the_disk() {
-    let mut disk = Pair::<Notes, Notes>::default();
+fn writes_are_routed_to_layer_disk_state() {
+    let mut disk = DiskPair::<Notes, Notes>::default();
     disk.apply(Either::Left(1));
     disk.apply(Either::Right(2));
     assert_eq!((disk.upper.0, disk.lower.0), (vec![1], vec![2]));
 }
 
-/// A client asks, a server answers: two roles over one network.
+/// A client and a server: two roles on one network.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Client;
 
@@ -194,8 +195,8 @@ fn two_roles_share_a_network() {
             Either::Right(Client)
         }
     });
-    sim.request(Span::from_millis(1), NodeId(1), Either::Right(5));
-    sim.request(Span::from_millis(9), NodeId(2), Either::Right(6));
+    sim.request(SimDuration::from_millis(1), NodeId(1), Either::Right(5));
+    sim.request(SimDuration::from_millis(9), NodeId(2), Either::Right(6));
     let outcome = sim.run();
     assert_eq!(
         (outcome.counters.messages, outcome.counters.indications),
@@ -204,11 +205,11 @@ fn two_roles_share_a_network() {
     assert_eq!(sim.node(NodeId(0)), &Either::Left(Server { sum: 11 }));
 }
 
-/// What is meant for the other role is dropped and marked, not believed.
+/// A message for the other role is dropped, and a mark records the drop.
 #[test]
-fn a_role_drops_what_is_not_for_it() {
+fn role_drops_messages_for_other_role() {
     type Process = Either<Server, Client>;
-    let mut rig = Rig::<Process>::new(Either::Left(Server { sum: 0 }));
+    let mut rig = TestHarness::<Process>::new(Either::Left(Server { sum: 0 }));
     assert_eq!(rig.request(Either::Right(5)).marks(), ["roles.not_mine"]);
     assert_eq!(rig.effects(), []);
     let said: Ind<<Process as Protocol>::Needs> = Arrival {

@@ -1,4 +1,4 @@
-//! The law of sweeps: merged shards are the unsharded sweep, byte for byte, for any number of shards, any order, any kill.
+//! Sweeps: merged shards equal the unsharded sweep byte for byte, for any shard count, merge order and interruption.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -7,11 +7,11 @@ use std::path::Path;
 
 use proptest::prelude::*;
 use scenarios::format::{Overrides, Sources};
-use scenarios::sweep::{self, Builds, Conflict, Merged, Plan, Row, Shard, ShardFile};
+use scenarios::sweep::{self, Builds, MergedSweep, Plan, RunRow, Shard, ShardError, ShardFile};
 use shipped::shipped;
 use tempfile::TempDir;
 
-/// Cheap, with a bit of everything: two axes, a condition, chance, a figure that is asked for, a goal.
+/// A cheap sweep that uses every feature: two axes, a condition, randomness, a requested metric and a goal.
 const SCENARIO: &str = r#"Scenario(
     name: "cheap",
     seed: 7,
@@ -31,7 +31,7 @@ const SCENARIO: &str = r#"Scenario(
     variants: { "slow": (network: (latency: Fixed("1s"))) },
 )"#;
 
-/// What the command would find of its own executable.
+/// Stand-in for the build information that the CLI reads from its executable.
 const BUILD: &str = "4f1a90c2";
 
 struct PlannedSweep {
@@ -63,17 +63,17 @@ impl PlannedSweep {
         PlannedSweep::of(SCENARIO, &[], &[None, Some("slow".to_owned())])
     }
 
-    /// Does what is left of a shard, and ends after so many runs.
+    /// Resumes a shard and stops after the given number of runs.
     fn run(&self, path: &Path, shard: Shard, jobs: usize, most: usize) {
         let (mut part, done) =
             ShardFile::open(path, &self.plan, BUILD).expect("a part of this sweep");
         let runs = self.plan.runs.iter().enumerate();
         let todo: Vec<usize> = runs
-            .filter(|(place, run)| shard.has(*place) && !done.here.contains(&run.id))
+            .filter(|(place, run)| shard.contains(*place) && !done.current_build.contains(&run.id))
             .map(|(place, _)| place)
             .collect();
         let mut left = most;
-        let mut take = |row: Row| {
+        let mut take = |row: RunRow| {
             if left == 0 {
                 return ControlFlow::Break(());
             }
@@ -92,7 +92,7 @@ impl PlannedSweep {
         .expect("all can be read");
     }
 
-    fn merged(&self, paths: &[impl AsRef<Path>]) -> Result<Merged, Conflict> {
+    fn merged(&self, paths: &[impl AsRef<Path>]) -> Result<MergedSweep, ShardError> {
         let parts: Vec<(String, Vec<u8>)> = paths
             .iter()
             .map(|path| {
@@ -102,12 +102,13 @@ impl PlannedSweep {
                 )
             })
             .collect();
-        sweep::merge(&parts, Builds::Same).map(|merged| merged.expect("there are parts"))
+        sweep::merge(&parts, Builds::Same)
+            .map(|merged| merged.expect("there is at least one shard file"))
     }
 }
 
-/// The bytes of the files of a finished sweep.
-fn files(folder: &Path, merged: &Merged) -> Vec<Vec<u8>> {
+/// Returns the contents of the output files of a finished sweep.
+fn files(folder: &Path, merged: &MergedSweep) -> Vec<Vec<u8>> {
     assert_eq!(merged.missing, Vec::<String>::new());
     sweep::finish(folder, merged).expect("written");
     let read = |name: &&str| fs::read(folder.join(name)).expect("there");
@@ -152,7 +153,8 @@ proptest! {
     }
 }
 
-/// How a shard dies: after so many runs, with so many jobs, and so many thousandths of its file are left.
+/// An interruption of a shard: the number of completed runs, the number of jobs, and the surviving fraction of its file
+/// in thousandths.
 #[derive(Clone, Copy, Debug)]
 struct Death {
     runs: usize,
@@ -165,7 +167,7 @@ fn death() -> impl Strategy<Value = Death> {
     parts.prop_map(|(runs, jobs, left)| Death { runs, jobs, left })
 }
 
-/// A part that went on is the same part.
+/// A resumed shard equals an uninterrupted one.
 fn die_and_go_on(planned: &PlannedSweep, path: &Path, shard: Shard, death: Death) {
     planned.run(path, shard, death.jobs, death.runs);
     let whole = fs::read(path).expect("there");
@@ -178,9 +180,9 @@ fn die_and_go_on(planned: &PlannedSweep, path: &Path, shard: Shard, death: Death
     );
 }
 
-/// A part keeps what each build has done, and its first line stays.
+/// A shard file keeps the results of each build, and its header does not change.
 #[test]
-fn another_build_goes_on_with_a_part_and_does_all_runs_itself() {
+fn different_build_resumes_shard_and_repeats_all_runs() {
     let planned = PlannedSweep::of(SCENARIO, &[], &[None]);
     let folder = TempDir::new().expect("a folder");
     let path = folder.path().join("part.jsonl");
@@ -188,7 +190,7 @@ fn another_build_goes_on_with_a_part_and_does_all_runs_itself() {
     let before = fs::read(&path).expect("there");
     let open = |build: &str| {
         let (_, done) = ShardFile::open(&path, &planned.plan, build).expect("a part");
-        (done.here.len(), done.elsewhere.len())
+        (done.current_build.len(), done.other_builds.len())
     };
     assert_eq!(open(BUILD), (4, 0));
     assert!(fs::read(&path).expect("there") == before);
@@ -200,10 +202,10 @@ fn another_build_goes_on_with_a_part_and_does_all_runs_itself() {
 }
 
 #[test]
-fn a_sweep_is_what_its_file_says() {
+fn sweep_matches_its_definition() {
     let planned = PlannedSweep::both();
     let about = &planned.plan.description;
-    // n = 5 without loss is not meant.
+    // The condition excludes n = 5 without loss.
     assert_eq!((about.points, about.runs), (5, 5 * 2 * 3));
     assert_eq!(about.variants, ["", "slow"]);
     let theory = &about.theory["messages"];
@@ -217,9 +219,9 @@ fn a_sweep_is_what_its_file_says() {
     let merged = planned.merged(&[part]).expect("sound");
     let finished = sweep::finish(folder.path(), &merged).expect("written");
     let said: Vec<(&str, &str)> = finished
-        .judged
+        .assertions
         .iter()
-        .map(|one| (one.verdict.word(), one.text.as_str()))
+        .map(|one| (one.verdict.as_str(), one.text.as_str()))
         .collect();
     assert_eq!(
         said,
@@ -229,7 +231,7 @@ fn a_sweep_is_what_its_file_says() {
             ("held", "mean(p99(delivery_latency)) <= 5ms where loss == 0"),
         ],
         "{:?}",
-        finished.judged
+        finished.assertions
     );
     let csv = fs::read_to_string(folder.path().join("runs.csv")).expect("there");
     assert_eq!(csv.lines().count(), 31);
@@ -247,9 +249,9 @@ fn a_sweep_is_what_its_file_says() {
     );
 }
 
-/// What the file says is published stands in the rows, by formula or by table, and is part of what a sweep is.
+/// Published values, given as a formula or table, appear in the rows and are part of the sweep's identity.
 #[test]
-fn theory_of_the_file_stands_beside_what_is_measured() {
+fn theoretical_values_appear_beside_measurements() {
     let with = |theory: &str| {
         let more =
             format!(r#"seeds: 1, measure: ["residue"], source: "A 1987", theory: {theory},"#);
@@ -267,13 +269,13 @@ fn theory_of_the_file_stands_beside_what_is_measured() {
     let column = |name: &str| -> Vec<Option<f64>> {
         merged.rows.iter().map(|row| row.number(name)).collect()
     };
-    // n = 3, 3, 4, 4, 5: five without loss is not meant.
+    // n = 3, 3, 4, 4, 5, because the condition excludes n = 5 without loss.
     let five = |numbers: [f64; 5]| numbers.map(Some).to_vec();
     assert_eq!(column("theory_bytes"), five([30.0, 30.0, 40.0, 40.0, 50.0]));
     let (half, quarter) = (Some(0.5), Some(0.25));
     assert_eq!(column("theory_residue"), [half, half, None, None, quarter]);
     assert_eq!(column("theory_messages"), five([2.0, 2.0, 3.0, 3.0, 4.0]));
-    // It is measured, though no sentence asks for it.
+    // The metric is measured although no assertion uses it.
     assert_eq!(column("residue"), five([0.0; 5]));
     let about = &merged.description.theory["residue"];
     assert_eq!(
@@ -318,7 +320,7 @@ fn the_seed_of_a_run_follows_from_its_point_and_repetition_alone() {
         "every reader can hold them"
     );
 
-    // Other values on the same axes change neither seeds nor ids of the points that stay.
+    // Changing the axis values does not change the seeds or IDs of the remaining points.
     let other = PlannedSweep::of(SCENARIO, &["n=9,5,3,7"], &[None]);
     let ids =
         |planned: &PlannedSweep| -> BTreeSet<String> { planned.plan.ids().into_iter().collect() };
@@ -348,7 +350,7 @@ fn the_seed_of_a_run_follows_from_its_point_and_repetition_alone() {
 }
 
 #[test]
-fn what_is_set_is_not_varied() {
+fn overridden_parameter_is_not_varied() {
     let points = |params: &[&str], sets: &[&str]| {
         let mut sources = Sources::new();
         let file = sources.add("cheap.ron", SCENARIO);
@@ -367,12 +369,12 @@ fn what_is_set_is_not_varied() {
     let pair = |name: &str, value: &str| (name.to_owned(), value.to_owned());
     let one = |value: &str| vec![pair("loss", value)];
     assert_eq!(points(&["n=4"], &[]), Ok(vec![one("0"), one("0.5")]));
-    let refused = Err("`n` is varied, and set to one value, too".to_owned());
+    let refused = Err("`n` is both a sweep axis and set to a single value".to_owned());
     assert_eq!(points(&[], &["params.n=4"]), refused);
 }
 
 #[test]
-fn axes_that_go_together_do() {
+fn zipped_axes_vary_together() {
     let text = SCENARIO.replace("where: \"n < 5 or loss > 0\"", "zip: [\"n\", \"loss\"]");
     let planned = PlannedSweep::of(&text, &["loss=Lin(0.0, 0.5, 3)"], &[None]);
     let points: Vec<Vec<&str>> = planned
@@ -385,7 +387,7 @@ fn axes_that_go_together_do() {
 }
 
 #[test]
-fn parts_that_do_not_go_together_are_refused() {
+fn incompatible_shards_are_rejected() {
     let planned = PlannedSweep::of(SCENARIO, &[], &[None]);
     let folder = TempDir::new().expect("a folder");
     let path = |name: &str| folder.path().join(name);
@@ -398,7 +400,7 @@ fn parts_that_do_not_go_together_are_refused() {
     planned.run(&path("b"), Shard::default(), 1, 4);
     let text = fs::read_to_string(path("a")).expect("there");
 
-    // What is there twice is the same; what is not there is told, in order.
+    // Duplicate runs are identical, and missing runs are reported in order.
     let merged = planned.merged(&[path("a"), path("b")]).expect("sound");
     let missing: Vec<String> = planned
         .plan
@@ -419,7 +421,7 @@ fn parts_that_do_not_go_together_are_refused() {
         .merged(&[path("a"), path("c")])
         .expect_err("they differ");
     assert!(
-        matches!(&conflict, Conflict::Contradiction(text) if text.contains("different results")),
+        matches!(&conflict, ShardError::Contradiction(text) if text.contains("different results")),
         "{conflict:?}"
     );
 
@@ -432,7 +434,7 @@ fn parts_that_do_not_go_together_are_refused() {
         .merged(&[path("a"), path("d")])
         .expect_err("they differ");
     assert!(
-        matches!(&conflict, Conflict::Foreign(text) if text.contains("model versions")),
+        matches!(&conflict, ShardError::Incompatible(text) if text.contains("model versions")),
         "{conflict:?}"
     );
 
@@ -442,25 +444,25 @@ fn parts_that_do_not_go_together_are_refused() {
         .merged(&[path("a"), path("e")])
         .expect_err("they differ");
     assert!(
-        matches!(&conflict, Conflict::Foreign(text) if text.contains("do not go together")),
+        matches!(&conflict, ShardError::Incompatible(text) if text.contains("cannot be merged")),
         "{conflict:?}"
     );
     let opened = ShardFile::open(&path("e"), &planned.plan, BUILD).expect_err("of another sweep");
-    assert!(matches!(opened, Conflict::Foreign(_)), "{opened:?}");
+    assert!(matches!(opened, ShardError::Incompatible(_)), "{opened:?}");
 
     fs::write(path("f"), "{\"a\": 1}\n").expect("written");
     assert!(matches!(
         planned.merged(&[path("f")]),
-        Err(Conflict::Foreign(_))
+        Err(ShardError::Incompatible(_))
     ));
     fs::write(path("g"), format!("{text}{{\"run\":\"0\"}}\n")).expect("written");
     assert!(matches!(
         planned.merged(&[path("g")]),
-        Err(Conflict::Foreign(_))
+        Err(ShardError::Incompatible(_))
     ));
 }
 
-/// `sometimes` and expected violations are asked of each point, not of each run.
+/// `sometimes` and expected violations are evaluated per point, not per run.
 #[test]
 fn a_point_needs_its_goals_in_one_of_its_runs() {
     let text = SCENARIO
@@ -482,17 +484,17 @@ fn a_point_needs_its_goals_in_one_of_its_runs() {
         "{:?}",
         merged.rows
     );
-    let judged = sweep::judge(&merged.description, &merged.rows);
-    let first = (judged[0].text.as_str(), judged[0].verdict.word());
+    let judged = sweep::evaluate_assertions(&merged.description, &merged.rows);
+    let first = (judged[0].text.as_str(), judged[0].verdict.as_str());
     assert_eq!(
         first,
         ("expected violation of validity", "violated"),
         "{judged:?}"
     );
-    assert!(judged[0].said.contains("n=3 loss=0"), "{judged:?}");
+    assert!(judged[0].detail.contains("n=3 loss=0"), "{judged:?}");
 }
 
-/// What is no parameter varies by its path, and stands in the tables as parameters do.
+/// A field that is not a parameter is varied by its path, and appears in the tables like a parameter.
 #[test]
 fn fields_vary_as_parameters_do() {
     let planned = PlannedSweep::of(
@@ -504,7 +506,7 @@ fn fields_vary_as_parameters_do() {
     let part = folder.path().join("part.jsonl");
     planned.run(&part, Shard::default(), 1, usize::MAX);
     let merged = planned.merged(&[part]).expect("sound");
-    let facts = |row: &Row| {
+    let facts = |row: &RunRow| {
         let get = |name| row.get(name).unwrap_or_default();
         [get("network.latency"), get("virtual_time_ns")]
     };

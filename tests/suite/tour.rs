@@ -1,4 +1,4 @@
-//! What the guide shows of a protocol of the reader's own: in a scenario, and hosted by a program.
+//! Tests the guide's custom protocol, both in a scenario and hosted by a program.
 
 use std::fs;
 use std::path::Path;
@@ -12,7 +12,7 @@ mod tickets;
 
 /// A user's crate snapshots its own scenario in three lines.
 #[test]
-fn a_protocol_of_ones_own_runs_in_a_scenario() {
+fn custom_protocol_runs_in_a_scenario() {
     for run in runs(
         &tickets::registry(),
         Path::new(env!("CARGO_MANIFEST_DIR")).join("tour/tickets.ron"),
@@ -23,7 +23,7 @@ fn a_protocol_of_ones_own_runs_in_a_scenario() {
     }
 }
 
-/// What the guide shows is what is tested here.
+/// The code in the guide matches the code tested here.
 #[test]
 fn the_guide_shows_this_protocol() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
@@ -37,13 +37,13 @@ fn the_guide_shows_this_protocol() {
     }
 }
 
-/// The example of a hosted protocol does what it says.
+/// The hosted protocol example works as documented.
 #[test]
-fn a_protocol_of_ones_own_is_hosted() {
+fn custom_protocol_can_be_hosted() {
     hello::main().expect("two processes of this host can talk");
 }
 
-/// And its lines are those of the guide.
+/// The hosting example matches the code in the guide.
 #[test]
 fn the_guide_shows_how_to_host() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");

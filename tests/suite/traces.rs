@@ -1,12 +1,12 @@
-//! A trace that is written while the run goes on: the same run, and the same events as in memory.
+//! Streaming a trace to disk does not change the run, and records the same events as an in-memory trace.
 
 use std::io::{self, Write};
 
 use scenarios::format::{Overrides, Scenario, Sources, read};
-use scenarios::run::{Options, Run};
-use scenarios::trace::{Header, Reader, Writer};
+use scenarios::run::{Run, RunOptions};
+use scenarios::trace::{TraceHeader, TraceReader, TraceWriter};
 use shipped::shipped;
-use sim_core::kernel::canonical::Fold;
+use sim_core::kernel::canonical::StableHasher;
 use sim_core::trace::text;
 
 use crate::golden::library_runs;
@@ -20,21 +20,21 @@ fn scenario(rest: &str) -> Scenario {
     let mut sources = Sources::new();
     let file = sources.add("traced.ron", text);
     let reading = read(&sources, file, &Overrides::default(), shipped().entries());
-    let problems = reading.problems;
+    let problems = reading.diagnostics;
     reading.scenario.unwrap_or_else(|| panic!("{problems:?}"))
 }
 
-/// Runs a scenario; gives its trace file, too.
+/// Runs a scenario and also returns its trace file.
 fn streamed(scenario: &Scenario) -> (Run, Vec<u8>) {
-    let header = Header::of(scenario, String::new());
-    let mut writer = Writer::new(Vec::new(), &header).expect("a vector takes all");
-    let run = scenarios::run::run_into(scenario, Options::default(), &mut writer);
+    let header = TraceHeader::of(scenario, String::new());
+    let mut writer = TraceWriter::new(Vec::new(), &header).expect("a vector takes all");
+    let run = scenarios::run::run_into(scenario, RunOptions::default(), &mut writer);
     let bytes = writer.finish(run.fingerprint).expect("a vector takes all");
     (run, bytes)
 }
 
 #[test]
-fn a_trace_on_disk_holds_what_the_one_in_memory_holds() {
+fn disk_trace_matches_in_memory_trace() {
     let short = |run: &&scenarios::testing::Tested| run.run().metrics.counters.messages <= 5_000;
     for run in library_runs().filter(short) {
         let title = run.title();
@@ -42,9 +42,9 @@ fn a_trace_on_disk_holds_what_the_one_in_memory_holds() {
         assert_eq!(streamed.fingerprint, run.run().fingerprint, "{title}");
         assert_eq!(streamed.verdict, run.run().verdict, "{title}");
         assert!(streamed.trace.is_none(), "{title}");
-        let whole = Reader::new(&bytes[..]).and_then(Reader::whole);
+        let whole = TraceReader::new(&bytes[..]).and_then(TraceReader::read_all);
         let whole = whole.expect("it is whole");
-        assert!(whole.cut_off.is_none(), "{title}");
+        assert!(whole.truncation.is_none(), "{title}");
         let Some(trace) = &run.run().trace else {
             assert!(whole.trace.records.is_empty(), "{title}");
             continue;
@@ -62,19 +62,20 @@ fn a_trace_on_disk_holds_what_the_one_in_memory_holds() {
     }
 }
 
-/// On every machine, in debug and release. Another number is another format, or another meaning of a run.
+/// The bytes are the same on every machine, in debug and release builds. A different value means that the format or the
+/// run semantics changed.
 #[test]
 fn the_bytes_of_a_trace_are_the_same_everywhere() {
     let (run, bytes) = streamed(&scenario("faults: [Crash(node: 2, at: \"3ms\")]"));
-    let mut fold = Fold::default();
-    fold.bytes(&bytes);
+    let mut fold = StableHasher::default();
+    fold.write_bytes(&bytes);
     assert_eq!(
-        (run.fingerprint, bytes.len(), fold.digest()),
+        (run.fingerprint, bytes.len(), fold.finish()),
         (0x31f5_ac8f_b7cc_d679, 16_786, 0x0001_199f_128a_afa0),
     );
 }
 
-/// Has no room for more than the header.
+/// A writer that has room only for the header.
 struct Full(usize);
 
 impl Write for Full {
@@ -90,16 +91,16 @@ impl Write for Full {
 }
 
 #[test]
-fn a_run_goes_on_when_its_trace_cannot() {
+fn run_continues_after_trace_write_error() {
     let scenario = scenario("");
-    let header = Header::of(&scenario, String::new());
-    let mut writer = Writer::new(Full(1_000), &header).expect("the header has room");
-    let run = scenarios::run::run_into(&scenario, Options::default(), &mut writer);
+    let header = TraceHeader::of(&scenario, String::new());
+    let mut writer = TraceWriter::new(Full(1_000), &header).expect("the header has room");
+    let run = scenarios::run::run_into(&scenario, RunOptions::default(), &mut writer);
     let error = writer.finish(run.fingerprint).map(|_| ());
     assert_eq!(
         error.expect_err("there is no room").kind(),
         io::ErrorKind::StorageFull
     );
-    let whole = scenarios::run::run(&scenario, Options::default());
+    let whole = scenarios::run::run(&scenario, RunOptions::default());
     assert_eq!(run.fingerprint, whole.fingerprint);
 }

@@ -1,21 +1,21 @@
-//! What expectations say of a part of a run, and what a stale read has missed.
+//! Assertions over a time window, and reports of stale reads.
 
 use scenarios::format::{Overrides, Sources, read};
-use scenarios::run::{Options, Run, Verdict};
+use scenarios::run::{Run, RunOptions, Verdict};
 use shipped::shipped;
 
 fn run(text: &str) -> Run {
     let mut sources = Sources::new();
     let file = sources.add("windows.ron", text);
     let reading = read(&sources, file, &Overrides::default(), shipped().entries());
-    let problems = &reading.problems;
+    let problems = &reading.diagnostics;
     let scenario = reading
         .scenario
         .unwrap_or_else(|| panic!("{problems:?}\n{text}"));
-    scenarios::run::run(&scenario, Options::default())
+    scenarios::run::run(&scenario, RunOptions::default())
 }
 
-/// Gossip with 10 nodes, a cast each 100 ms.
+/// Gossip among 10 nodes, with one broadcast every 100 ms.
 fn gossip(faults: &str, expect: &str) -> Run {
     run(&format!(
         "Scenario(name: \"windows\", seed: 1, nodes: 10,
@@ -27,23 +27,23 @@ fn gossip(faults: &str, expect: &str) -> Run {
 }
 
 #[test]
-fn a_share_of_deliveries_is_that_of_the_part_of_the_run() {
+fn delivery_ratio_is_computed_per_window() {
     let isolated = gossip(
         "Isolate(node: 1..=9, at: \"2s\", heal: \"4s\")",
         "\"delivery_ratio before 2s > 0.95\", \"delivery_ratio between 2s and 4s < 0.15\",
         \"residue between 2s and 4s > 0.85\", \"delivery_ratio after 4s > 0.95\", \"recovery(delivery_ratio > 0.95) <= 1s\"",
     );
-    assert_eq!(isolated.verdict, Verdict::Pass, "{:?}", isolated.findings);
-    // Who crashes takes nothing from the share of the others.
+    assert_eq!(isolated.verdict, Verdict::Pass, "{:?}", isolated.assertions);
+    // A crashed node does not lower the delivery ratio of the others.
     let crashed = gossip(
         "Crash(node: 9, at: \"3s\")",
         "\"delivery_ratio after 2500ms > 0.95\", \"delivery_ratio > 0.95\"",
     );
-    assert_eq!(crashed.verdict, Verdict::Pass, "{:?}", crashed.findings);
+    assert_eq!(crashed.verdict, Verdict::Pass, "{:?}", crashed.assertions);
 }
 
 #[test]
-fn a_stale_read_is_told_with_the_write_that_it_missed() {
+fn stale_read_report_names_missed_write() {
     let stale = run(
         "Scenario(name: \"stale\", seed: 1, nodes: 5, network: (latency: Uniform(\"1ms\", \"5ms\")),
     protocol: QuorumRegister(read: 2, write: 2), links: Assumed(Reliable),
@@ -51,14 +51,18 @@ fn a_stale_read_is_told_with_the_write_that_it_missed() {
     faults: [Partition(groups: [[0, 1], [2, 3, 4]], at: \"100ms\", heal: \"2s\")],
     expect: [\"always linearizability\"])",
     );
-    let why: Vec<&str> = stale.findings[0].why.iter().map(|it| &*it.text).collect();
+    let why: Vec<&str> = stale.assertions[0]
+        .explanation
+        .iter()
+        .map(|it| &*it.text)
+        .collect();
     let told = |words: &[&str]| {
         why.iter()
             .any(|line| words.iter().all(|word| line.contains(word)))
     };
     assert!(told(&["node 0 delivered", "new"]), "{why:#?}");
     assert!(
-        told(&["from node 0 to node 3", "received only at", "new"]),
+        told(&["from node 0 to node 3", "not received until", "new"]),
         "{why:#?}"
     );
 }

@@ -25,32 +25,32 @@ pub struct Take;
 #[payload]
 pub struct Ticket(u32);
 
-const WAITS: &[Metric] = &[Metric::times(
+const WAITS: &[Metric] = &[Metric::durations(
     "wait",
     "time from asking for a ticket to getting it",
 )];
 
 /// What scenarios know of the port.
-impl Family for Tickets {
+impl PortSpec for Tickets {
     const OPERATIONS: &'static [&'static str] = &["Take"];
 
     fn read(operation: &mut Fields<'_>) -> Option<Take> {
         (operation.name() == "Take").then_some(Take)
     }
 
-    fn properties() -> Vec<Judge<Self>> {
+    fn properties() -> Vec<PropertySpec<Self>> {
         vec![
-            Judge::safety("distinct", "No two tickets have the same number.", |_| {
+            PropertySpec::safety("distinct", "No two tickets have the same number.", |_| {
                 Distinct::default()
             }),
-            Judge::liveness("served", "Whoever asks for a ticket gets one.", |_| {
+            PropertySpec::liveness("served", "Whoever asks for a ticket gets one.", |_| {
                 Served::default()
             }),
         ]
     }
 
-    fn observers() -> Vec<Observer<Self>> {
-        vec![Observer {
+    fn observers() -> Vec<MetricSpec<Self>> {
+        vec![MetricSpec {
             metrics: WAITS,
             observer: |_, _| Box::new(Waits::default()),
         }]
@@ -61,9 +61,13 @@ impl Family for Tickets {
 struct Distinct(BTreeSet<u32>);
 
 impl Property<Tickets> for Distinct {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Tickets>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Tickets>,
+    ) -> Result<(), Violation> {
         match fact {
-            Fact::Indicated(node, Ticket(n)) if !self.0.insert(*n) => {
+            Observation::Indicated(node, Ticket(n)) if !self.0.insert(*n) => {
                 let what = format!("node {} got ticket {n}, which another had", node.0);
                 Err(Violation::new(moment, &[*node], what))
             }
@@ -71,8 +75,8 @@ impl Property<Tickets> for Distinct {
         }
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.0.len() as u64, "ticket")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.0.len() as u64, "ticket")
     }
 }
 
@@ -83,32 +87,36 @@ struct Served {
 }
 
 impl Property<Tickets> for Served {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Tickets>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Tickets>,
+    ) -> Result<(), Violation> {
         match *fact {
-            Fact::Requested(node, _) => self.customers.owe(node, moment, node, ()),
-            Fact::Indicated(node, _) => {
+            Observation::Requested(node, _) => self.customers.add(node, moment, node, ()),
+            Observation::Indicated(node, _) => {
                 self.customers.discharge(&node, moment);
                 self.tickets += 1;
             }
             // Who crashes has forgotten that it asked.
-            Fact::Crashed(node) | Fact::Failed(node) | Fact::Excused(node) => {
-                self.customers.forgive(node)
-            }
-            Fact::Omitted(node) => self.customers.exempt(node),
-            Fact::Disrupted(until) => self.customers.suspend(moment, until),
-            Fact::Recovered(_) | Fact::Healed | Fact::Away(_) => (),
+            Observation::Crashed(node)
+            | Observation::Byzantine(node)
+            | Observation::Excluded(node) => self.customers.cancel_for_node(node),
+            Observation::Omitted(node) => self.customers.exempt(node),
+            Observation::Disrupted(until) => self.customers.suspend(moment, until),
+            Observation::Recovered(_) | Observation::Healed | Observation::Away(_) => (),
         }
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
-        let held = Finding::held(self.tickets, "ticket");
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let held = CheckResult::held(self.tickets, "ticket");
         self.customers
-            .settle(end, "customer", held, |node, _, fate| {
+            .finish(end, "customer", held, |node, _, fate| {
                 format!(
                     "node {} {}",
                     node.0,
-                    fate.told("got a ticket", "got no ticket")
+                    fate.describe("got a ticket", "got no ticket")
                 )
             })
     }
@@ -117,16 +125,20 @@ impl Property<Tickets> for Served {
 #[derive(Clone, Default, Hash)]
 struct Waits {
     asked: BTreeMap<NodeId, SimTime>,
-    times: Distribution,
+    times: Histogram,
 }
 
 impl Property<Tickets> for Waits {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Tickets>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Tickets>,
+    ) -> Result<(), Violation> {
         match fact {
-            Fact::Requested(node, _) => {
+            Observation::Requested(node, _) => {
                 self.asked.insert(*node, moment.at);
             }
-            Fact::Indicated(node, _) => {
+            Observation::Indicated(node, _) => {
                 if let Some(asked) = self.asked.remove(node) {
                     self.times.add(asked, moment);
                 }
@@ -136,10 +148,10 @@ impl Property<Tickets> for Waits {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::Measured(vec![Measure {
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::Measured(vec![Measurement {
             name: "wait",
-            quantity: Quantity::Times(self.times.clone()),
+            value: MeasuredValue::Durations(self.times.clone()),
         }])
     }
 }
@@ -199,13 +211,13 @@ impl Protocol for Customer {
     }
 
     fn invariants() -> Vec<Invariant> {
-        vec![Invariant::of_states::<Self>(
+        vec![Invariant::global::<Self>(
             "up_to_date",
             "The dispenser knows of every ticket that somebody has.",
             |processes| {
                 let last = processes
                     .iter()
-                    .filter_map(Process::state)
+                    .filter_map(NodeView::state)
                     .map(|it| it.last);
                 match (processes[0].state(), last.max()) {
                     (Some(dispenser), Some(n)) if dispenser.last < n => Err(format!(
@@ -225,11 +237,11 @@ pub struct TicketDispenser {
     stores: bool,
 }
 
-impl Recipe for TicketDispenser {
-    const ABOUT: About = About {
+impl ProtocolSpec for TicketDispenser {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "TicketDispenser",
-        what: "node 0 hands out numbers",
-        messages: Messages::About("2 a ticket"),
+        description: "node 0 hands out numbers",
+        messages: MessageComplexity::Approximate("2 a ticket"),
         source: "",
         layers: &["Customer"],
     };

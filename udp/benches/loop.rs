@@ -1,11 +1,16 @@
-//! The loop beside bare sockets on equal work, in one run: read the ratio, not the figure.
+//! Benchmarks the event loop against raw sockets on the same workload. Compare the ratios, not the absolute numbers.
 //!
-//! `cargo bench -p stormglass-udp` plays ping-pong over loopback, in three ways. *Unbatched*: both players in one thread
-//! and one message under way, so that a turn of the loop is one message. *Coalesced*: the same with hundreds of messages
-//! ready together, which the loop packs. *Round trip*: a thread each. The bare sockets send the same payload with
-//! `send_to` and take it with `recv_from`, a datagram a message. All take turns for several rounds; medians are shown.
-//! A loop comes without a recording, as this bench reads it against bare sockets, and with one, as every real run has it.
-//! The last table shows timer accuracy: how long after its deadline an idle event loop wakes up.
+//! `cargo bench -p stormglass-udp` runs a ping-pong workload over loopback in three modes:
+//!
+//! * *Unbatched*: both nodes share one thread and one message is in flight, so each loop iteration handles one message.
+//! * *Coalesced*: both nodes share one thread and send bursts of hundreds of messages, which the loop packs into
+//!   datagrams.
+//! * *Round trip*: each node has its own thread.
+//!
+//! The baseline sends the same payload with `send_to` and `recv_from`, one datagram per message. The measurements are
+//! interleaved over several rounds, and the tables show medians. The event loop is measured both without recording, for
+//! comparison with the baseline, and with recording, as in every real run. The last table shows timer accuracy: how
+//! long after its deadline an idle event loop wakes up.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -20,31 +25,31 @@ use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;
 use sim_core::kernel::time::SimTime;
 use sim_core::kernel::wire;
-use sim_core::sim::{AnyEngine, Life, Part, Setup, Sim};
+use sim_core::sim::{AnyEngine, BootState, InstanceConfig, Setup, Sim};
 use sim_core::trace::MODEL_VERSION;
 use udp::clock::Clock;
-use udp::drive::{Bound, Listener, Order, Site, Status};
-use udp::post::Post;
-use udp::recording::{Header, Recording};
+use udp::event_loop::{BoundSockets, Listener, LoopCommand, LoopStatus, TransportConfig};
+use udp::recording::{Header, RecordingWriter};
+use udp::sockets::Sockets;
 use udp::wire::Bounds;
 
-/// Bytes of a message.
+/// Encoded size of a message, in bytes.
 const PAYLOAD: usize = 64;
-/// Messages of a measurement.
+/// Number of messages or round trips per measurement, for each mode.
 const UNBATCHED: u64 = 20_000;
 const COALESCED: u64 = 200_000;
 const TRIPS: u64 = 4_000;
-/// Messages that are ready together.
+/// Number of messages per burst in the coalesced mode.
 const TOGETHER: u32 = 512;
 const ROUNDS: usize = 7;
 
 const PING: NodeId = NodeId(0);
 const PONG: NodeId = NodeId(1);
 
-/// What is sent.
+/// The benchmark message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Ball {
-    /// Others of its burst come behind it.
+    /// Whether more messages of the same burst follow.
     more: bool,
     filling: ([u8; 31], [u8; 32]),
 }
@@ -64,7 +69,7 @@ impl fmt::Display for Ball {
     }
 }
 
-/// To begin.
+/// A port whose only request starts the exchange.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Game;
 
@@ -82,7 +87,8 @@ impl Port for Game {
     type Indication = Never;
 }
 
-/// Sends a burst of so many messages, and the next one when the last of it is answered.
+/// A ping-pong node. `PING` sends a burst of messages, and sends the next burst when `PONG` responds to the last
+/// message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Player {
     together: u32,
@@ -112,22 +118,22 @@ impl Protocol for Player {
     }
 }
 
-/// The engine of the players who live here.
+/// Builds the engine for the local nodes.
 fn engine(here: &BTreeSet<NodeId>, together: u32) -> Box<AnyEngine<'static>> {
     let mut setup = Setup::new(2, 1);
-    let at_once = Delay::Fixed(Span::ZERO).sampler();
-    setup.network.law.latency = at_once.expect("a law of delay");
-    setup.limits.at = Span::from_secs(3_600);
-    setup.limits.when_quiescent = false;
-    setup.limits.events = u64::MAX;
-    let part = Part {
+    let at_once = Delay::Fixed(SimDuration::ZERO).sampler();
+    setup.network.default_channel.latency = at_once.expect("a zero delay is a valid distribution");
+    setup.limits.max_time = SimDuration::from_secs(3_600);
+    setup.limits.stop_when_quiescent = false;
+    setup.limits.max_events = u64::MAX;
+    let part = InstanceConfig {
         here: here.clone(),
-        ..Part::whole(2, 1)
+        ..InstanceConfig::all_nodes(2, 1)
     };
-    Sim::live(setup, part, move |_| Player { together }).erased()
+    Sim::real_time(setup, part, move |_| Player { together }).into_erased()
 }
 
-/// Serves, and ends the game when enough has come.
+/// A listener that starts the exchange, records round-trip times, and stops the loop after a target number of messages.
 struct Umpire {
     serves: bool,
     enough: u64,
@@ -151,21 +157,21 @@ impl Umpire {
 }
 
 impl Listener for Umpire {
-    fn order(&mut self, status: &Status) -> Order {
-        if status.came > self.came {
+    fn command(&mut self, status: &LoopStatus) -> LoopCommand {
+        if status.received > self.came {
             if self.came > 0 {
                 let trip = status.now.as_nanos() - self.last.as_nanos();
                 self.trips.push(trip);
             }
-            (self.came, self.last) = (status.came, status.now);
+            (self.came, self.last) = (status.received, status.now);
         }
-        if status.came >= self.enough {
+        if status.received >= self.enough {
             self.over.store(true, Ordering::Relaxed);
         }
         if self.over.load(Ordering::Relaxed) {
-            Order::End(None)
+            LoopCommand::Stop(None)
         } else {
-            Order::GoOn
+            LoopCommand::Continue
         }
     }
 
@@ -178,20 +184,20 @@ impl Listener for Umpire {
     }
 }
 
-fn site(here: &[NodeId], addresses: &[SocketAddr]) -> Site {
-    Site {
+fn site(here: &[NodeId], addresses: &[SocketAddr]) -> TransportConfig {
+    TransportConfig {
         keys: None,
         cluster: "bench".to_owned(),
         addresses: addresses.to_vec(),
         group: None,
-        here: here.iter().copied().collect(),
+        local_nodes: here.iter().copied().collect(),
         bounds: Bounds::STANDARD,
     }
 }
 
-/// One loop with these players. Gives how long it took, and its umpire.
+/// Runs one event loop with the given local nodes. Returns the elapsed time and the listener.
 fn play(
-    bound: Bound,
+    bound: BoundSockets,
     here: &[NodeId],
     together: u32,
     mut umpire: Umpire,
@@ -199,27 +205,31 @@ fn play(
 ) -> (Duration, Umpire) {
     let here: BTreeSet<NodeId> = here.iter().copied().collect();
     let mut engine = engine(&here, together);
-    let mut drive = bound.drive(engine.as_mut(), Clock::start());
+    let mut drive = bound.into_event_loop(engine.as_mut(), Clock::start());
     if let Some(folder) = recorded {
         let header = Header {
             model_version: MODEL_VERSION,
             scenario: String::new(),
             file: String::new(),
-            part: Part::whole(2, 1),
+            part: InstanceConfig::all_nodes(2, 1),
             keys: Vec::new(),
         };
         let path = folder.join("bench.recording");
         let _ = std::fs::remove_file(&path);
-        drive = drive.with_recording(Recording::create(&path, header).expect("a file"));
+        drive = drive.with_recording(
+            RecordingWriter::create(&path, header).expect("the recording can be created"),
+        );
     }
-    let lives: Vec<Life> = here.into_iter().map(Life::first).collect();
+    let lives: Vec<BootState> = here.into_iter().map(BootState::initial).collect();
     let begun = Instant::now();
-    let ran = drive.run(&lives, &mut umpire).expect("sockets work");
+    let ran = drive
+        .run(&lives, &mut umpire)
+        .expect("the event loop runs without errors");
     let took = begun.elapsed();
     assert!(ran.panic.is_none());
     assert!(
         umpire.came >= umpire.enough || umpire.enough == u64::MAX,
-        "nothing was lost on loopback"
+        "the loop stopped before all messages were received"
     );
     (took, umpire)
 }
@@ -228,19 +238,19 @@ fn any_port() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], 0))
 }
 
-/// Messages a second of both players in one loop.
+/// Returns the throughput of two nodes in one event loop, in messages per second.
 fn loop_rate(messages: u64, together: u32, recorded: Option<&Path>) -> f64 {
-    let bound = Bound::new(site(&[PING, PONG], &[any_port(); 2])).expect("sockets");
+    let bound = BoundSockets::new(site(&[PING, PONG], &[any_port(); 2])).expect("sockets");
     let umpire = Umpire::new(true, messages, &Arc::default());
     let (took, umpire) = play(bound, &[PING, PONG], together, umpire, recorded);
     umpire.came as f64 / took.as_secs_f64()
 }
 
-/// Messages a second of two bare sockets in one thread.
+/// Returns the throughput of two raw sockets in one thread, in messages per second.
 fn bare_rate(messages: u64) -> f64 {
-    let socket = || UdpSocket::bind(any_port()).expect("a socket");
+    let socket = || UdpSocket::bind(any_port()).expect("the socket can be bound");
     let pair = [socket(), socket()];
-    let at = [0, 1].map(|place: usize| pair[place].local_addr().expect("it is bound"));
+    let at = [0, 1].map(|place: usize| pair[place].local_addr().expect("the socket is bound"));
     let payload = [1; PAYLOAD];
     let mut buffer = [0; 2_048];
     let begun = Instant::now();
@@ -250,28 +260,32 @@ fn bare_rate(messages: u64) -> f64 {
         } else {
             (1, 0)
         };
-        pair[from].send_to(&payload, at[to]).expect("it leaves");
-        let (length, _) = pair[to].recv_from(&mut buffer).expect("it comes");
+        pair[from]
+            .send_to(&payload, at[to])
+            .expect("the send succeeds");
+        let (length, _) = pair[to]
+            .recv_from(&mut buffer)
+            .expect("the receive succeeds");
         assert_eq!(length, PAYLOAD);
     }
     messages as f64 / begun.elapsed().as_secs_f64()
 }
 
-/// Round trips of a loop a thread, in ns.
+/// Returns the round-trip times between two event loops on separate threads, in nanoseconds.
 fn loop_trips(recorded: Option<&Path>) -> Vec<u64> {
     let held: Vec<UdpSocket> = (0..2)
-        .map(|_| UdpSocket::bind(any_port()).expect("a socket"))
+        .map(|_| UdpSocket::bind(any_port()).expect("the socket can be bound"))
         .collect();
     let addresses: Vec<SocketAddr> = held
         .iter()
-        .map(|socket| socket.local_addr().expect("it is bound"))
+        .map(|socket| socket.local_addr().expect("the socket is bound"))
         .collect();
     drop(held);
     let over = Arc::new(AtomicBool::new(false));
     let echo = Umpire::new(false, u64::MAX, &over);
     let both = Arc::new(Barrier::new(2));
     let bind = move |node, both: &Barrier| {
-        let bound = Bound::new(site(&[node], &addresses)).expect("sockets");
+        let bound = BoundSockets::new(site(&[node], &addresses)).expect("sockets");
         both.wait();
         bound
     };
@@ -283,57 +297,58 @@ fn loop_trips(recorded: Option<&Path>) -> Vec<u64> {
     });
     let umpire = Umpire::new(true, TRIPS + 1, &over);
     let (_, umpire) = play(bind(PING, &both), &[PING], 1, umpire, recorded);
-    thread.join().expect("the other player ends too");
+    thread.join().expect("the echo thread does not panic");
     umpire.trips
 }
 
-/// Round trips of a bare socket a thread, in ns.
+/// Returns the round-trip times between two raw sockets on separate threads, in nanoseconds.
 fn bare_trips() -> Vec<u64> {
-    let socket = || UdpSocket::bind(any_port()).expect("a socket");
+    let socket = || UdpSocket::bind(any_port()).expect("the socket can be bound");
     let (ping, pong) = (socket(), socket());
-    let at = pong.local_addr().expect("it is bound");
+    let at = pong.local_addr().expect("the socket is bound");
     let thread = std::thread::spawn(move || {
         let mut buffer = [0; 2_048];
         for _ in 0..=TRIPS {
-            let (length, from) = pong.recv_from(&mut buffer).expect("it comes");
-            pong.send_to(&buffer[..length], from).expect("it leaves");
+            let (length, from) = pong.recv_from(&mut buffer).expect("the receive succeeds");
+            pong.send_to(&buffer[..length], from)
+                .expect("the send succeeds");
         }
     });
     let (payload, mut buffer) = ([1; PAYLOAD], [0; 2_048]);
     let mut trips = Vec::new();
     for _ in 0..=TRIPS {
         let begun = Instant::now();
-        ping.send_to(&payload, at).expect("it leaves");
-        ping.recv_from(&mut buffer).expect("it comes");
-        trips.push(u64::try_from(begun.elapsed().as_nanos()).expect("it is short"));
+        ping.send_to(&payload, at).expect("the send succeeds");
+        ping.recv_from(&mut buffer).expect("the receive succeeds");
+        trips.push(u64::try_from(begun.elapsed().as_nanos()).expect("the duration fits in a u64"));
     }
-    thread.join().expect("the other player ends too");
+    thread.join().expect("the echo thread does not panic");
     trips
 }
 
 /// Returns how late each of 200 waits with this timeout ended, in nanoseconds.
 fn timer_lateness(timeout: Duration) -> Vec<u64> {
-    let mut post = Post::bind(&[(PING, any_port())], None).expect("a socket");
+    let mut post = Sockets::bind(&[(PING, any_port())], None).expect("the socket can be bound");
     let lateness = |_| {
         let deadline = Instant::now() + timeout;
         while let Some(remaining) = deadline.checked_duration_since(Instant::now()) {
             post.wait(Some(remaining), false)
                 .expect("the wait succeeds");
-            post.receive(|_| {}).expect("the socket works");
+            post.receive(|_| {}).expect("the receive succeeds");
         }
-        u64::try_from(deadline.elapsed().as_nanos()).expect("it is short")
+        u64::try_from(deadline.elapsed().as_nanos()).expect("the duration fits in a u64")
     };
     (0..200).map(lateness).collect()
 }
 
-/// The value below which this share of them is.
+/// Sorts `values` and returns the quantile for a `fraction` between 0 and 1.
 fn quantile(values: &mut [f64], share: f64) -> f64 {
     values.sort_by(f64::total_cmp);
     let place = (values.len() - 1) as f64 * share;
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
-        reason = "it is between 0 and the length"
+        reason = "the index is between 0 and the length"
     )]
     let place = place.round() as usize;
     values[place]
@@ -351,14 +366,14 @@ fn trips_at(rounds: &[Vec<u64>], share: f64) -> f64 {
     median(rounds.iter().map(of).collect())
 }
 
-#[expect(clippy::print_stdout, reason = "a table is what a bench is for")]
+#[expect(clippy::print_stdout, reason = "the benchmark prints its results")]
 fn main() {
-    // `cargo test --benches` runs it too, and then it has nothing to do.
+    // `cargo test --benches` also runs this binary, but without `--bench`.
     if !std::env::args().any(|word| word == "--bench") {
         return;
     }
     assert_eq!(wire::encode(&Ball::new(true)).len(), PAYLOAD);
-    let folder = tempfile::TempDir::new().expect("a folder");
+    let folder = tempfile::TempDir::new().expect("a temporary directory can be created");
     let at = Some(folder.path());
     let (mut bare, mut one, mut one_recorded) = (Vec::new(), Vec::new(), Vec::new());
     let (mut many, mut many_recorded) = (Vec::new(), Vec::new());

@@ -6,7 +6,7 @@ use std::error::Error;
 use std::io::Write;
 use std::net::UdpSocket;
 
-use abstractions::link::{PerfectLink, Retransmission};
+use abstractions::link::{PerfectLink, RetransmissionConfig};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 use udp::peers::{Peer, Peers};
@@ -15,7 +15,7 @@ use udp::peers::{Peer, Peers};
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Chat;
 
-/// What it offers: texts are asked for, and heard from others.
+/// The port: a request sends a string, and an indication delivers one.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Talk;
 
@@ -42,7 +42,7 @@ impl Protocol for Chat {
 
 /// One process: the protocol and the link that it stands on.
 fn chat() -> impl Node<Offers = Talk> {
-    Chat.over(PerfectLink::new(Retransmission::default()))
+    Chat.over(PerfectLink::new(RetransmissionConfig::default()))
 }
 
 /// The whole demonstration.

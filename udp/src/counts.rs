@@ -1,91 +1,93 @@
-//! What a loop has counted: every datagram and every message, each with what became of it.
+//! Event loop statistics: the outcome of every datagram and message.
 
 use serde::{Deserialize, Serialize};
-use sim_core::sim::Refused;
+use sim_core::sim::InputError;
 
-use crate::{post, wire};
+use crate::{sockets, wire};
 
-/// What became of all that came in and went out. Figures of this moment say so; all others only grow.
+/// Counters for the inbound and outbound traffic of an event loop. All values increase monotonically, except those
+/// documented as current values.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Counts {
-    /// Sockets.
-    pub sockets: post::Counts,
-    /// Datagrams opened and refused, and what was in them.
+pub struct LoopStats {
+    /// Socket counters.
+    pub sockets: sockets::SocketStats,
+    /// Counters for accepted and rejected datagrams and their contents.
     pub datagrams: wire::Counts,
-    /// Messages.
-    pub messages: Messages,
+    /// Message counters.
+    pub messages: MessageStats,
     /// Datagrams that the kernel dropped because a receive buffer was full.
     pub kernel_drops: u64,
-    /// Bytes of memory that unfinished messages take at this moment.
+    /// Current memory usage of partially reassembled messages, in bytes.
     pub table_bytes: u64,
-    /// Times that the loop was away for longer than a second: stopped, or starved.
+    /// Number of times that the loop was suspended or starved of CPU for more than a second.
     pub pauses: u64,
-    /// The longest of these, in nanoseconds.
+    /// Duration of the longest pause, in nanoseconds.
     pub longest_pause_ns: u64,
-    /// Turns of the loop.
+    /// Number of event loop iterations.
     pub turns: u64,
 }
 
-/// Messages: one is one copy for one process.
+/// Message counters. A message counts once per receiver.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Messages {
-    /// Sent.
+pub struct MessageStats {
+    /// Outbound messages.
     pub sent: u64,
-    /// Of these: too large to be sent.
+    /// Outbound messages dropped because they were too large.
     pub too_large: u64,
-    /// Of these: to a process whose address is not known.
+    /// Outbound messages dropped because the receiver's address is unknown.
     pub no_address: u64,
-    /// Came in.
+    /// Inbound messages.
     pub came: u64,
-    /// Of these: taken.
+    /// Inbound messages that were accepted.
     pub taken: u64,
-    /// Of these: for a process that does not live here.
+    /// Inbound messages addressed to a node that is not local.
     pub not_here: u64,
-    /// Of these: from a process that is not of this cluster.
+    /// Inbound messages from a node outside the cluster.
     pub strangers: u64,
-    /// Of these: wanted to be kept longer than any message is.
+    /// Inbound messages whose requested delay exceeds the maximum.
     pub too_late: u64,
-    /// Of these: their bytes meant nothing to the protocol.
+    /// Inbound messages that the protocol could not decode.
     pub unreadable: u64,
-    /// Of these: too much was waiting here already.
+    /// Inbound messages dropped because the inbox was full.
     pub inbox_full: u64,
-    /// Datagrams that waited for room in a send buffer and were given up.
+    /// Datagrams dropped because the send queue was full.
     pub queue_full: u64,
-    /// Most bytes that waited for room at once.
+    /// Peak size of the send queue, in bytes.
     pub queue_bytes_max: u64,
 }
 
-/// What became of a message that came in.
+/// The outcome of an inbound message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
-    /// It was taken.
-    Taken,
-    /// Too much was waiting here already.
-    NoRoom,
-    /// It was not taken for this reason.
-    Refused(Refused),
+pub(crate) enum ReceiveOutcome {
+    /// The engine accepted the message.
+    Accepted,
+    /// The message was dropped because the inbox was full.
+    InboxFull,
+    /// The message was rejected for this reason.
+    Rejected(InputError),
 }
 
-impl Messages {
-    /// Counts a message that came in.
-    pub(crate) fn count(&mut self, fate: Fate) {
+impl MessageStats {
+    /// Counts an inbound message by its outcome.
+    pub(crate) fn count(&mut self, outcome: ReceiveOutcome) {
         self.came += 1;
-        *match fate {
-            Fate::Taken => &mut self.taken,
-            Fate::NoRoom => &mut self.inbox_full,
-            Fate::Refused(Refused::NotHere) => &mut self.not_here,
-            Fate::Refused(Refused::Stranger) => &mut self.strangers,
-            Fate::Refused(Refused::TooLate) => &mut self.too_late,
-            Fate::Refused(Refused::Unreadable) => &mut self.unreadable,
+        *match outcome {
+            ReceiveOutcome::Accepted => &mut self.taken,
+            ReceiveOutcome::InboxFull => &mut self.inbox_full,
+            ReceiveOutcome::Rejected(InputError::NotHere) => &mut self.not_here,
+            ReceiveOutcome::Rejected(InputError::Stranger) => &mut self.strangers,
+            ReceiveOutcome::Rejected(InputError::TooLate) => &mut self.too_late,
+            ReceiveOutcome::Rejected(InputError::Unreadable) => &mut self.unreadable,
         } += 1;
     }
 }
 
-impl Counts {
-    /// The rule of addition that these counts break, if they break one: everything that came in became something.
+impl LoopStats {
+    /// Returns the first accounting invariant that these counters violate, if any. Every inbound datagram and message
+    /// must have exactly one outcome.
     #[must_use]
-    pub fn broken_rule(&self) -> Option<&'static str> {
-        let Messages {
+    pub fn violated_invariant(&self) -> Option<&'static str> {
+        let MessageStats {
             came,
             taken,
             not_here,
@@ -96,7 +98,7 @@ impl Counts {
             ..
         } = self.messages;
         let (sockets, datagrams) = (&self.sockets, &self.datagrams);
-        if let Some(rule) = datagrams.broken_rule() {
+        if let Some(rule) = datagrams.violated_invariant() {
             return Some(rule);
         }
         if sockets.received != datagrams.datagrams + sockets.truncated {

@@ -1,13 +1,14 @@
-//! One's own protocol over UDP: a thread with the loop of one process, asked and heard through channels.
+//! Runs a custom protocol over UDP. Each node runs its event loop in a dedicated thread and exchanges requests and
+//! indications through channels.
 //!
 //! ```no_run
 //! # use std::path::Path;
-//! # use abstractions::link::{PerfectLink, Retransmission};
+//! # use abstractions::link::{PerfectLink, RetransmissionConfig};
 //! # use sim_core::kernel::prelude::*;
 //! # use sim_core::kernel::text::Text;
 //! # use udp::peers::Peers;
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! # let link = Retransmission::default();
+//! # let link = RetransmissionConfig::default();
 //! let peers = Peers::read(Path::new("peers.ron"))?;
 //! let mut node = udp::host(NodeId(0), &peers, move |_| PerfectLink::<Text>::new(link))?;
 //! node.request(&Transmit { to: Group::Others, msg: Text::from("hello") })?;
@@ -18,20 +19,22 @@
 //! # }
 //! ```
 //!
-//! `examples/hello.rs` is a whole program. The engine is that of the simulator, with a network that adds nothing to the
-//! real one and without faults.
+//! See `examples/hello.rs` for a complete program. The node uses the simulator's engine, without simulated network
+//! behavior or fault injection.
 //!
-//! What is bounded: [`REQUESTS_MAX`] requests wait for the loop, then [`Hosted::request`] waits too. What the process says
-//! waits for whoever listens, [`Host::indications_max`] of it; if nobody takes it the process ends with
-//! [`HostError::Unheard`]: a crash is what protocols are made for, a delivery that is lost in silence is not. Memory for
-//! what is in flight or armed ends at [`MEMORY_MAX`]. Datagrams, messages and send queues have the bounds of
-//! [`crate::wire`], what waits to be sent takes [`WAITING_MAX`] bytes at most.
+//! All queues are bounded:
+//!
+//! * Up to [`REQUESTS_MAX`] requests are queued for the loop. Beyond that, [`NodeHandle::request`] blocks.
+//! * Up to [`Host::indications_max`] indications are queued for the application. On overflow, the node stops with
+//!   [`HostError::IndicationQueueFull`], because protocols tolerate crashes but not silently lost deliveries.
+//! * In-flight messages and pending timers may use up to [`MEMORY_MAX`] bytes.
+//! * Datagrams and messages have the limits of [`crate::wire`]. The send queue holds up to [`MAX_SEND_QUEUE_BYTES`] bytes.
 
-mod ear;
 mod error;
-mod hosted;
-mod numbers;
-mod process;
+mod event_numbers;
+mod handle;
+mod listener;
+mod runner;
 #[cfg(test)]
 mod tests;
 
@@ -41,70 +44,71 @@ use std::path::{Path, PathBuf};
 use abstractions::link::Keyring;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::protocol::Node;
-use sim_core::kernel::time::{SimTime, Span};
-use sim_core::sim::{Life, Part, Sim};
+use sim_core::kernel::time::{SimDuration, SimTime};
+use sim_core::sim::{BootState, InstanceConfig, Sim};
 use sim_core::trace::MODEL_VERSION;
 
-use crate::drive::{Bound, Site};
-use crate::keys::Secret;
+use crate::event_loop::{BoundSockets, TransportConfig};
+use crate::keys::SecretKey;
 use crate::peers::Peers;
-use crate::recording::{self, Header, Recording, Replayed};
-use crate::store::{Identity, Opening, Store, StoreError};
+use crate::recording::{self, Header, RecordingWriter, ReplayResult};
+use crate::store::{Identity, OpenMode, Store, StoreError};
 use crate::wire::Bounds;
 
-pub use crate::outbox::WAITING_MAX;
+pub use crate::outbox::MAX_SEND_QUEUE_BYTES;
 pub use error::HostError;
-pub use hosted::{Asker, Hosted, Stopped};
-pub use numbers::first_number;
+pub use event_numbers::first_event_number;
+pub use handle::{NodeHandle, RequestSender, Stopped};
 
-use process::{Process, setup};
+use runner::{NodeRunner, setup};
 
-/// Most requests that wait for the loop.
+/// Capacity of the request queue.
 pub const REQUESTS_MAX: usize = 1_024;
-/// Most indications that wait for a listener, if nothing else is said.
+/// Default capacity of the indication queue.
 pub const INDICATIONS_MAX: usize = 65_536;
-/// Most bytes of what is in flight or armed.
+/// Memory limit for in-flight messages and pending timers, in bytes.
 pub const MEMORY_MAX: u64 = 1 << 30;
-/// How long a process that is stopped may go on until all is quiet, if nothing else is said.
-pub const DRAIN: Span = Span::from_secs(1);
+/// Default time that a stopping node may take to become quiescent.
+pub const DEFAULT_DRAIN_TIMEOUT: SimDuration = SimDuration::from_secs(1);
 
-/// Runs process `me` of a cluster with what `program` gives, in a thread of its own. For more than that see [`Host`].
+/// Runs node `me` of a cluster in a dedicated thread, with the protocol that `program` builds. See [`Host`] for more
+/// options.
 ///
 /// # Errors
-/// If it cannot begin: see [`Host::start`].
+/// Fails if the node cannot start. See [`Host::start`].
 pub fn host<P: Node>(
     me: NodeId,
     peers: &Peers,
-    program: impl Fn(&Seat) -> P + Send + 'static,
-) -> Result<Hosted<P::Offers>, HostError> {
+    program: impl Fn(&NodeContext) -> P + Send + 'static,
+) -> Result<NodeHandle<P::Offers>, HostError> {
     Host::new(me, peers).start(program)
 }
 
-/// What a program is told when it is built.
+/// The context passed to the function that builds a node's protocol.
 #[derive(Clone, Debug)]
-pub struct Seat {
-    /// Which process it is.
+pub struct NodeContext {
+    /// The id of this node.
     pub me: NodeId,
-    /// How many there are.
+    /// Number of nodes in the cluster.
     pub nodes: u32,
-    /// The keys that it shares with the others, if [`Host::key`] was called.
+    /// The keys that this node shares with its peers, if [`Host::key`] was called.
     pub keys: Option<Keyring>,
 }
 
-/// How a process is to be hosted.
+/// A builder that configures and starts a node.
 ///
 /// ```no_run
 /// # use std::path::Path;
-/// # use abstractions::link::{AuthenticFairLoss, Authenticator, PerfectLink, Retransmission};
+/// # use abstractions::link::{AuthenticFairLoss, Authenticator, PerfectLink, RetransmissionConfig};
 /// # use sim_core::kernel::prelude::*;
 /// # use sim_core::kernel::text::Text;
-/// # use udp::{Host, keys::Secret, peers::Peers, store::Opening};
+/// # use udp::{Host, keys::SecretKey, peers::Peers, store::OpenMode};
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
-/// # let link = Retransmission::default();
+/// # let link = RetransmissionConfig::default();
 /// let peers = Peers::read(Path::new("keys/peers.ron"))?;
 /// let node = Host::new(NodeId(0), &peers)
-///     .key(Secret::read(Path::new("keys/node-0.key"))?)
-///     .state("n0.redb", Opening::Fresh)
+///     .key(SecretKey::read(Path::new("keys/node-0.key"))?)
+///     .state("n0.redb", OpenMode::Fresh)
 ///     .recording("n0.recording")
 ///     .start(move |seat| {
 ///         let ring = seat.keys.clone().expect("a key was given");
@@ -117,16 +121,16 @@ pub struct Seat {
 pub struct Host<'a> {
     me: NodeId,
     peers: &'a Peers,
-    key: Option<Secret>,
-    state: Option<(PathBuf, Opening)>,
+    key: Option<SecretKey>,
+    state: Option<(PathBuf, OpenMode)>,
     name: Option<String>,
     recording: Option<PathBuf>,
     indications_max: usize,
-    drain: Span,
+    drain: SimDuration,
 }
 
 impl<'a> Host<'a> {
-    /// Process `me` of this cluster.
+    /// Creates a builder for node `me` of the cluster that `peers` describes.
     #[must_use]
     pub fn new(me: NodeId, peers: &'a Peers) -> Host<'a> {
         Host {
@@ -137,114 +141,116 @@ impl<'a> Host<'a> {
             name: None,
             recording: None,
             indications_max: INDICATIONS_MAX,
-            drain: DRAIN,
+            drain: DEFAULT_DRAIN_TIMEOUT,
         }
     }
 
     /// Derives a key for each peer from `secret` and the peer's public key, and authenticates every datagram with it.
-    /// The protocol gets the keys in [`Seat::keys`].
+    /// The protocol gets the keys in [`NodeContext::keys`].
     #[must_use]
-    pub fn key(mut self, secret: Secret) -> Self {
+    pub fn key(mut self, secret: SecretKey) -> Self {
         self.key = Some(secret);
         self
     }
 
-    /// Keeps in this file how often the process was started, and what it writes to its disk. Without it the process lives
-    /// once: if it came back, the others would take it for its former self, and drop what they believe to have heard.
+    /// Persists the node's incarnation number and disk writes in this file. Without a state file the node must not
+    /// restart: its peers would mistake it for the previous incarnation and drop its messages as duplicates.
     #[must_use]
-    pub fn state(mut self, path: impl Into<PathBuf>, opening: Opening) -> Self {
+    pub fn state(mut self, path: impl Into<PathBuf>, opening: OpenMode) -> Self {
         self.state = Some((path.into(), opening));
         self
     }
 
-    /// What the state is of: another name does not open it. Without one it is the name of the program's type.
+    /// Sets the protocol name stored in the state file. Opening the file under another name fails. Default: the name of
+    /// the protocol's type.
     #[must_use]
     pub fn named(mut self, name: impl Into<String>) -> Self {
         self.name = Some(name.into());
         self
     }
 
-    /// Records all that comes in and all that is done, for [`Host::replay`]. The file must not be there.
+    /// Records all inputs and outputs for [`Host::replay`]. The file must not exist.
     #[must_use]
     pub fn recording(mut self, path: impl Into<PathBuf>) -> Self {
         self.recording = Some(path.into());
         self
     }
 
-    /// How many indications may wait for a listener; at least 1.
+    /// Sets the capacity of the indication queue. The minimum is 1.
     #[must_use]
-    pub fn indications_max(mut self, most: usize) -> Self {
-        self.indications_max = most.max(1);
+    pub fn indications_max(mut self, capacity: usize) -> Self {
+        self.indications_max = capacity.max(1);
         self
     }
 
-    /// How long [`Hosted::stop`] waits until all is quiet.
+    /// Sets how long [`NodeHandle::stop`] waits for the node to become quiescent.
     #[must_use]
-    pub fn drain(mut self, span: Span) -> Self {
-        self.drain = span;
+    pub fn drain(mut self, timeout: SimDuration) -> Self {
+        self.drain = timeout;
         self
     }
 
-    /// Begins: when this returns the socket is bound, the state is open, and the life of the process is on the disk.
+    /// Starts the node. On return, the socket is bound, the state file is open, and the new incarnation number is
+    /// durable.
     ///
-    /// The program is built in the thread that runs it. A panic in it ends the process; [`Hosted::stop`] tells.
+    /// The protocol is built in the thread that runs it. A panic stops the node, and [`NodeHandle::stop`] reports it.
     ///
     /// # Errors
-    /// If there is no such process among the peers, its key is missing or not its own, its address cannot be had, or a file
-    /// is not as it should be.
+    /// Fails if the node is not in the peer list, its key is missing or belongs to another node, its address cannot be
+    /// bound, or the state or recording file cannot be used.
     pub fn start<P: Node>(
         self,
-        program: impl Fn(&Seat) -> P + Send + 'static,
-    ) -> Result<Hosted<P::Offers>, HostError> {
-        let seat = self.seat()?;
-        let sockets = Bound::new(self.site(&seat))?;
-        let (store, life) = self.next_life(std::any::type_name::<P>())?;
-        let part = Part {
+        program: impl Fn(&NodeContext) -> P + Send + 'static,
+    ) -> Result<NodeHandle<P::Offers>, HostError> {
+        let context = self.node_context()?;
+        let sockets = BoundSockets::new(self.transport_config(&context))?;
+        let (store, boot_state) = self.next_incarnation(std::any::type_name::<P>())?;
+        let instance = InstanceConfig {
             own_network: true,
             here: BTreeSet::from([self.me]),
             since: SimTime::ZERO,
             choices: crate::entropy()?,
-            base: first_number(self.me, life.incarnation)?,
+            base: first_event_number(self.me, boot_state.incarnation)?,
             spent: BTreeSet::new(),
         };
-        let header = self.header(seat.nodes, part.clone());
+        let header = self.header(context.nodes, instance.clone());
         let recording = self.recording.as_ref();
-        let recording = recording.map(|path| Recording::create(path, header));
-        let (mut hosted, ear) = Hosted::connect(&self, &sockets);
-        let process = Process {
-            seat,
-            life,
-            part,
+        let recording = recording.map(|path| RecordingWriter::create(path, header));
+        let (mut hosted, listener) = NodeHandle::connect(&self, &sockets);
+        let process = NodeRunner {
+            context,
+            boot_state,
+            instance,
             sockets,
             store,
             recording: recording.transpose()?,
-            ear,
+            listener,
         };
-        hosted.begin(self.me, move || process.run(program))?;
+        hosted.spawn(self.me, move || process.run(program))?;
         Ok(hosted)
     }
 
-    /// Feeds the recording of such a process to the same program, and compares all that it does, byte for byte.
+    /// Replays a node's recording against the same protocol and compares all outputs byte for byte.
     ///
     /// # Errors
-    /// If the recording cannot be read, or is of another process or key.
+    /// Fails if the recording cannot be read or was made with another node or key.
     pub fn replay<P: Node>(
         self,
         path: &Path,
-        program: impl Fn(&Seat) -> P + 'static,
-    ) -> Result<Replayed, HostError> {
-        let seat = self.seat()?;
+        program: impl Fn(&NodeContext) -> P + 'static,
+    ) -> Result<ReplayResult, HostError> {
+        let context = self.node_context()?;
         let recorded = recording::read(path)?;
-        let part = recorded.header.part.clone();
-        let wanted = self.header(seat.nodes, part.clone());
-        if recorded.header != wanted || part.here != BTreeSet::from([self.me]) {
-            return Err(HostError::OtherRecording(path.to_owned()));
+        let instance = recorded.header.part.clone();
+        let expected = self.header(context.nodes, instance.clone());
+        if recorded.header != expected || instance.here != BTreeSet::from([self.me]) {
+            return Err(HostError::RecordingMismatch(path.to_owned()));
         }
-        let mut engine = Sim::live(setup(seat.nodes), part, move |_| program(&seat));
+        let mut engine = Sim::real_time(setup(context.nodes), instance, move |_| program(&context));
         Ok(recording::replay(&recorded, &mut engine))
     }
 
-    fn seat(&self) -> Result<Seat, HostError> {
+    fn node_context(&self) -> Result<NodeContext, HostError> {
         let nodes = u32::try_from(self.peers.peers().len()).unwrap_or(u32::MAX);
         if self.me.0 >= nodes {
             let me = self.me;
@@ -255,50 +261,51 @@ impl<'a> Host<'a> {
             (None, Some(_)) => return Err(HostError::KeyMissing),
             (Some(_), None) => return Err(HostError::NoKeys),
             (Some(secret), Some(public)) => {
-                Some(secret.ring(self.peers.cluster(), self.me, &public)?)
+                Some(secret.derive_keyring(self.peers.cluster(), self.me, &public)?)
             }
         };
-        Ok(Seat {
+        Ok(NodeContext {
             me: self.me,
             nodes,
             keys,
         })
     }
 
-    /// Where it lives.
-    fn site(&self, seat: &Seat) -> Site {
-        Site {
-            keys: seat.keys.clone(),
+    /// Returns the node's transport configuration.
+    fn transport_config(&self, context: &NodeContext) -> TransportConfig {
+        TransportConfig {
+            keys: context.keys.clone(),
             cluster: self.peers.cluster().to_owned(),
             addresses: self.peers.addresses(),
             group: self.peers.multicast(),
-            here: BTreeSet::from([self.me]),
+            local_nodes: BTreeSet::from([self.me]),
             bounds: Bounds::STANDARD,
         }
     }
 
-    /// The next life of the process, which is on the disk then, and its stable storage if it has any.
-    fn next_life(&self, program: &str) -> Result<(Option<Store>, Life), StoreError> {
+    /// Opens the node's stable storage, if it has any, and persists its next incarnation number. Returns the store and
+    /// the boot state.
+    fn next_incarnation(&self, program: &str) -> Result<(Option<Store>, BootState), StoreError> {
         let Some((path, opening)) = &self.state else {
-            return Ok((None, Life::first(self.me)));
+            return Ok((None, BootState::initial(self.me)));
         };
         let identity = Identity {
             cluster: self.peers.cluster().to_owned(),
             program: self.name.as_deref().unwrap_or(program).to_owned(),
         };
         let mut store = Store::open(path, &identity, &[self.me], *opening)?;
-        let life = store.begin_life(self.me)?;
-        Ok((Some(store), life))
+        let boot_state = store.begin_incarnation(self.me)?;
+        Ok((Some(store), boot_state))
     }
 
-    /// What its recording is of.
-    fn header(&self, nodes: u32, part: Part) -> Header {
+    /// Returns the header that identifies this node's recording.
+    fn header(&self, nodes: u32, instance: InstanceConfig) -> Header {
         let key = self.key.as_ref().map(|key| (self.me, key.fingerprint()));
         Header {
             model_version: MODEL_VERSION,
             scenario: format!("hosted, {nodes} processes"),
             file: String::new(),
-            part,
+            part: instance,
             keys: key.into_iter().collect(),
         }
     }

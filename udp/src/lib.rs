@@ -1,20 +1,20 @@
-//! Real sockets: runs the same node programs as the simulator, over UDP.
+//! UDP runtime: runs the same protocols as the simulator over real sockets.
 //!
-//! The engine of `sim-core` interprets what a protocol does, in both worlds. Here is what it stands on in this one: the
-//! host's monotonic clock, sockets, an embedded database, and a record of all that came in.
+//! The `sim-core` engine interprets a protocol's effects in both simulated and real runs. This crate provides the
+//! environment for real runs: the host's monotonic clock, sockets, an embedded database, and a recording of all inputs.
 
 #![forbid(unsafe_code)]
 
 pub mod clock;
 pub mod counts;
-pub mod drive;
+pub mod event_loop;
 pub mod host;
 pub mod keys;
 mod outbox;
 pub mod peers;
 pub mod platform;
-pub mod post;
 pub mod recording;
+pub mod sockets;
 pub mod store;
 mod text;
 pub mod wire;
@@ -22,12 +22,12 @@ pub mod wire;
 use rand::TryRng;
 use rand::rngs::SysRng;
 
-pub use host::{Host, Hosted, host};
+pub use host::{Host, NodeHandle, host};
 
-/// 64 bits that nobody can foresee: the seed of the choices of a real run.
+/// Returns 64 unpredictable bits, used to seed the random choices of a real run.
 ///
 /// # Errors
-/// If the system has none to give.
+/// Fails if the operating system's random number generator is unavailable.
 pub fn entropy() -> std::io::Result<u64> {
     SysRng.try_next_u64().map_err(std::io::Error::other)
 }

@@ -1,4 +1,5 @@
-//! What leaves: copies become messages with one or several receivers, messages become datagrams, and what finds no room waits.
+//! The send path: merges packets into unicast or multicast messages, encodes them into datagrams, and queues datagrams
+//! while the send buffers are full.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -7,44 +8,44 @@ use std::net::SocketAddr;
 use sim_core::kernel::id::NodeId;
 use sim_core::sim::Packet;
 
-use crate::counts::Messages;
-use crate::post::{Post, Sent};
-use crate::wire::{Bounds, Cluster, DATAGRAM_MAX, Message, Packer, To};
+use crate::counts::MessageStats;
+use crate::sockets::{SendOutcome, Sockets};
+use crate::wire::{Bounds, Cluster, DATAGRAM_MAX, Encoder, Message, Recipients};
 
-/// Most bytes that wait for room in the send buffers; what comes then is given up, and counted.
-pub const WAITING_MAX: usize = 4 << 20;
+/// Maximum size of the send queue, in bytes. Datagrams that do not fit are dropped and counted.
+pub const MAX_SEND_QUEUE_BYTES: usize = 4 << 20;
 
-/// Where a datagram goes.
+/// The destination of a datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Way {
-    /// To one address.
-    One(SocketAddr),
-    /// To the multicast group.
-    Group,
+enum Destination {
+    /// A single address.
+    Unicast(SocketAddr),
+    /// The multicast group.
+    Multicast,
 }
 
-/// A datagram that waits.
+/// A datagram in the send queue.
 #[derive(Debug)]
-struct Parcel {
+struct QueuedDatagram {
     from: NodeId,
-    way: Way,
+    destination: Destination,
     bytes: Vec<u8>,
 }
 
-/// What a loop sends.
+/// The outbound messages and the send queue of an event loop.
 pub(crate) struct Outbox {
-    packer: Packer,
-    /// The address of each process of the cluster, by its number.
+    encoder: Encoder,
+    /// The address of each node in the cluster, indexed by node id.
     addresses: Vec<SocketAddr>,
-    /// Group sends go to everybody at once.
+    /// Whether group sends use IP multicast.
     has_group: bool,
-    /// Who lives here: whoever does sends from its own socket.
-    here: Vec<NodeId>,
-    /// In which life they are.
-    lives: BTreeMap<NodeId, u32>,
-    messages: Vec<(NodeId, Way, Message)>,
-    waiting: VecDeque<Parcel>,
-    waiting_bytes: usize,
+    /// The local nodes. Each sends from its own socket.
+    local_nodes: Vec<NodeId>,
+    /// The current incarnation of each local node.
+    incarnations: BTreeMap<NodeId, u32>,
+    messages: Vec<(NodeId, Destination, Message)>,
+    backlog: VecDeque<QueuedDatagram>,
+    backlog_bytes: usize,
 }
 
 impl Outbox {
@@ -53,17 +54,17 @@ impl Outbox {
         bounds: &Bounds,
         addresses: Vec<SocketAddr>,
         has_group: bool,
-        here: Vec<NodeId>,
+        local_nodes: Vec<NodeId>,
     ) -> Outbox {
         Outbox {
-            packer: Packer::new(cluster, bounds),
+            encoder: Encoder::new(cluster, bounds),
             addresses,
             has_group,
-            here,
-            lives: BTreeMap::new(),
+            local_nodes,
+            incarnations: BTreeMap::new(),
             messages: Vec::new(),
-            waiting: VecDeque::new(),
-            waiting_bytes: 0,
+            backlog: VecDeque::new(),
+            backlog_bytes: 0,
         }
     }
 
@@ -72,20 +73,20 @@ impl Outbox {
         self.addresses = addresses;
     }
 
-    /// Does something wait for room?
-    pub(crate) fn is_waiting(&self) -> bool {
-        !self.waiting.is_empty()
+    /// Returns whether any datagram is waiting for space in a send buffer.
+    pub(crate) fn has_backlog(&self) -> bool {
+        !self.backlog.is_empty()
     }
 
-    /// From now on messages from this process say that they are of this life.
-    pub(crate) fn begin_life(&mut self, node: NodeId, incarnation: u32) {
-        self.lives.insert(node, incarnation);
+    /// Sets the incarnation number that this node's messages carry from now on.
+    pub(crate) fn set_incarnation(&mut self, node: NodeId, incarnation: u32) {
+        self.incarnations.insert(node, incarnation);
     }
 
-    /// Takes the copies that leave in a turn, in order.
-    pub(crate) fn add(&mut self, packet: Packet, counts: &mut Messages) {
+    /// Queues an outbound packet. Packets must be added in the order in which they were sent.
+    pub(crate) fn enqueue(&mut self, packet: Packet, counts: &mut MessageStats) {
         counts.sent += 1;
-        if self.has_group && self.joins_the_last(&packet) {
+        if self.has_group && self.try_merge_into_last(&packet) {
             return;
         }
         let Some(address) = self.addresses.get(packet.to.index()) else {
@@ -102,13 +103,13 @@ impl Outbox {
             delay,
             body,
         } = packet;
-        // A forged name has no socket here.
-        let home = self.here.contains(&from);
-        let socket = if home { from } else { self.here[0] };
+        // A spoofed sender has no local socket.
+        let is_local = self.local_nodes.contains(&from);
+        let socket = if is_local { from } else { self.local_nodes[0] };
         let message = Message {
             from,
-            to: To::One(to),
-            incarnation: self.lives.get(&socket).copied().unwrap_or_default(),
+            to: Recipients::One(to),
+            incarnation: self.incarnations.get(&socket).copied().unwrap_or_default(),
             number,
             event,
             depth,
@@ -116,27 +117,29 @@ impl Outbox {
             delay,
             body,
         };
-        self.messages.push((socket, Way::One(*address), message));
+        self.messages
+            .push((socket, Destination::Unicast(*address), message));
     }
 
-    /// Copies of one group send that follow each other travel in one datagram; their numbers follow each other too. The
-    /// sender's own copy, which is not the network's business, keeps its number: it stays in the list, and nobody takes it.
-    fn joins_the_last(&mut self, packet: &Packet) -> bool {
-        let Some((_, way, last)) = self.messages.last_mut() else {
+    /// Merges `packet` into the previous message if it is the next copy of the same group send, and returns whether it
+    /// did. Merged copies share a datagram and must have consecutive numbers. The sender's own copy bypasses the
+    /// network but uses a number, so the sender stays in the receiver list and is skipped on receipt.
+    fn try_merge_into_last(&mut self, packet: &Packet) -> bool {
+        let Some((_, destination, last)) = self.messages.last_mut() else {
             return false;
         };
         let mut to = match &last.to {
-            To::One(to) => vec![*to],
-            To::Many(to) => to.clone(),
+            Recipients::One(to) => vec![*to],
+            Recipients::Many(to) => to.clone(),
         };
         let same = (last.from, last.depth, last.sent, last.delay)
             == (packet.from, packet.depth, packet.sent, packet.delay);
         let (Some(before), true) = (to.last().copied(), same && last.body == packet.body) else {
             return false;
         };
-        let place = to.len() as u64;
+        let offset = to.len() as u64;
         let is_next = |gap| {
-            (packet.number, packet.event) == (last.number + place + gap, last.event + place + gap)
+            (packet.number, packet.event) == (last.number + offset + gap, last.event + offset + gap)
         };
         if is_next(1) && before < packet.from && packet.from < packet.to {
             to.push(packet.from);
@@ -144,54 +147,64 @@ impl Outbox {
             return false;
         }
         to.push(packet.to);
-        last.to = To::Many(to);
-        *way = Way::Group;
+        last.to = Recipients::Many(to);
+        *destination = Destination::Multicast;
         true
     }
 
-    /// Sends what was added, destination by destination, and what waited before it.
-    pub(crate) fn send(&mut self, post: &mut Post, counts: &mut Messages) -> io::Result<()> {
-        self.send_waiting(post)?;
+    /// Sends the backlog, then the newly added messages grouped by destination.
+    pub(crate) fn send(
+        &mut self,
+        sockets: &mut Sockets,
+        counts: &mut MessageStats,
+    ) -> io::Result<()> {
+        self.send_backlog(sockets)?;
         if self.messages.is_empty() {
             return Ok(());
         }
         let mut messages = std::mem::take(&mut self.messages);
-        messages.sort_by_key(|(from, way, _)| (*from, *way));
+        messages.sort_by_key(|(from, destination, _)| (*from, *destination));
         let mut failed = Ok(());
         for run in messages.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)) {
-            let (from, way, _) = run[0];
-            let (waiting, waiting_bytes) = (&mut self.waiting, &mut self.waiting_bytes);
+            let (from, destination, _) = run[0];
+            let (backlog, backlog_bytes) = (&mut self.backlog, &mut self.backlog_bytes);
             let mut sink = |bytes: &[u8]| {
                 if failed.is_err() {
                     return;
                 }
-                let sent = if waiting.is_empty() {
-                    put(post, from, way, bytes)
+                let sent = if backlog.is_empty() {
+                    send_datagram(sockets, from, destination, bytes)
                 } else {
-                    Ok(Sent::Busy)
+                    Ok(SendOutcome::Busy)
                 };
                 match sent {
-                    Ok(Sent::Busy) if *waiting_bytes + bytes.len() <= WAITING_MAX => {
-                        *waiting_bytes += bytes.len();
-                        counts.queue_bytes_max = counts.queue_bytes_max.max(*waiting_bytes as u64);
+                    Ok(SendOutcome::Busy)
+                        if *backlog_bytes + bytes.len() <= MAX_SEND_QUEUE_BYTES =>
+                    {
+                        *backlog_bytes += bytes.len();
+                        counts.queue_bytes_max = counts.queue_bytes_max.max(*backlog_bytes as u64);
                         let bytes = bytes.to_vec();
-                        waiting.push_back(Parcel { from, way, bytes });
+                        backlog.push_back(QueuedDatagram {
+                            from,
+                            destination,
+                            bytes,
+                        });
                     }
-                    Ok(Sent::Busy) => counts.queue_full += 1,
+                    Ok(SendOutcome::Busy) => counts.queue_full += 1,
                     Ok(_) => (),
                     Err(error) => failed = Err(error),
                 }
             };
             let mut too_large = 0;
             for (_, _, message) in run {
-                if self.packer.push(message, &mut sink).is_err() {
+                if self.encoder.push(message, &mut sink).is_err() {
                     too_large += match &message.to {
-                        To::One(_) => 1,
-                        To::Many(to) => to.len() as u64,
+                        Recipients::One(_) => 1,
+                        Recipients::Many(to) => to.len() as u64,
                     };
                 }
             }
-            self.packer.flush(&mut sink);
+            self.encoder.flush(&mut sink);
             counts.too_large += too_large;
         }
         messages.clear();
@@ -199,22 +212,33 @@ impl Outbox {
         failed
     }
 
-    fn send_waiting(&mut self, post: &mut Post) -> io::Result<()> {
-        while let Some(parcel) = self.waiting.front() {
-            if put(post, parcel.from, parcel.way, &parcel.bytes)? == Sent::Busy {
+    fn send_backlog(&mut self, sockets: &mut Sockets) -> io::Result<()> {
+        while let Some(datagram) = self.backlog.front() {
+            if send_datagram(
+                sockets,
+                datagram.from,
+                datagram.destination,
+                &datagram.bytes,
+            )? == SendOutcome::Busy
+            {
                 break;
             }
-            self.waiting_bytes -= parcel.bytes.len();
-            self.waiting.pop_front();
+            self.backlog_bytes -= datagram.bytes.len();
+            self.backlog.pop_front();
         }
         Ok(())
     }
 }
 
-fn put(post: &mut Post, from: NodeId, way: Way, bytes: &[u8]) -> io::Result<Sent> {
+fn send_datagram(
+    sockets: &mut Sockets,
+    from: NodeId,
+    destination: Destination,
+    bytes: &[u8],
+) -> io::Result<SendOutcome> {
     debug_assert!(bytes.len() <= DATAGRAM_MAX, "the packer keeps to its limit");
-    match way {
-        Way::One(to) => post.send(from, to, bytes),
-        Way::Group => post.send_group(from, bytes),
+    match destination {
+        Destination::Unicast(to) => sockets.send(from, to, bytes),
+        Destination::Multicast => sockets.send_group(from, bytes),
     }
 }

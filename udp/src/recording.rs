@@ -1,9 +1,9 @@
-//! A recording: all that came into a part of a cluster, in order, and all that it did.
+//! Recordings: ordered logs of all inputs and outputs of one instance of a cluster.
 //!
-//! An engine is a function of what is fed to it, so that a recording replays exactly: [`replay`] feeds it to another engine
-//! and compares every output, byte for byte. The file is appended to before anything is let out, entry by entry, each with
-//! its length and checksums of both: whatever kills the process, what was written before can be read, and a file that was
-//! cut off is told from one that was damaged.
+//! An engine is deterministic, so a recording replays exactly. [`replay`] feeds the inputs to another engine and
+//! compares every output byte for byte. Each entry is appended before its effects become externally visible, and
+//! carries its length and checksums of both the length and the payload. Earlier entries therefore remain readable if
+//! the process is killed, and truncation can be distinguished from corruption.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -15,68 +15,71 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimTime;
-use sim_core::sim::{AnyEngine, Ended, Life, Outcome, Output, Packet, Part, Refused};
+use sim_core::sim::{
+    AnyEngine, BootState, InputError, InstanceConfig, Output, Packet, SimOutcome, StopReason,
+};
 
 use crate::platform;
 
-/// First bytes of a recording: name, version, end of line.
+/// The first line of a recording, with the format name and version.
 const MAGIC: &[u8] = b"stormglass.recording/1\n";
-/// Before each entry: its length, and the checksums of that and of the entry, four bytes each.
-const HEAD: usize = 12;
+/// Size of an entry header: the length, its checksum and the payload's checksum, four bytes each.
+const ENTRY_HEADER_LEN: usize = 12;
 
-/// What a recording is of.
+/// The description of a recorded run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Header {
-    /// The version of the meaning of a run.
+    /// The version of the simulation semantics.
     pub model_version: u32,
-    /// The scenario, resolved.
+    /// The resolved scenario.
     pub scenario: String,
-    /// Where it was read: paths in it are relative to that.
+    /// Path of the scenario file. Paths in the scenario are relative to it.
     pub file: String,
-    /// What lived here.
-    pub part: Part,
-    /// The fingerprints of the keys that were used; none if they come from the seed. A recording never holds a key.
+    /// Configuration of the recorded instance.
+    pub part: InstanceConfig,
+    /// Fingerprints of the keys used, or empty if the keys were derived from the seed. A recording never contains a
+    /// key.
     pub keys: Vec<(NodeId, String)>,
 }
 
-/// One entry.
+/// An entry of a recording.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Entry {
-    /// The first one.
+    /// The header, which is always the first entry.
     Header(Box<Header>),
-    /// The processes were started.
-    Started(Vec<Life>),
-    /// Time went on.
+    /// The processes started.
+    Started(Vec<BootState>),
+    /// The clock advanced.
     Advanced(SimTime),
-    /// A message came in.
+    /// A message arrived.
     Came(SimTime, Packet),
-    /// A process was asked for something.
+    /// A process received a request.
     Asked(SimTime, NodeId, Vec<u8>),
-    /// From here on the workload asks for nothing more.
+    /// The workload stopped issuing requests.
     Closed,
-    /// What came of the entries since the last of these.
+    /// The outputs produced since the previous output entry.
     Did(Vec<Output>),
-    /// The run was over: why, and since when all was quiet.
-    Ended(Ended, Option<SimTime>),
+    /// The run ended. Holds the reason and the time at which the system became idle, if it did.
+    Ended(StopReason, Option<SimTime>),
 }
 
-/// Writes a recording.
+/// A writer for a recording file.
 #[derive(Debug)]
-pub struct Recording {
+pub struct RecordingWriter {
     file: BufWriter<File>,
     path: PathBuf,
     bytes: Vec<u8>,
 }
 
-impl Recording {
-    /// Makes the file, readable by its owner alone: with it goes the seed of all choices.
+impl RecordingWriter {
+    /// Creates the file with owner-only permissions, because it contains the seed of all random choices.
     ///
     /// # Errors
-    /// Those of the file system, with the path; an existing file is one.
-    pub fn create(path: &Path, header: Header) -> io::Result<Recording> {
+    /// Returns I/O errors, annotated with the path. Fails if the file exists.
+    pub fn create(path: &Path, header: Header) -> io::Result<RecordingWriter> {
         let file = platform::private_file().open(path);
         let file = file.map_err(|error| at(path, &error))?;
-        let mut recording = Recording {
+        let mut recording = RecordingWriter {
             file: BufWriter::with_capacity(1 << 16, file),
             path: path.to_owned(),
             bytes: Vec::new(),
@@ -90,17 +93,17 @@ impl Recording {
         Ok(recording)
     }
 
-    /// Adds an entry.
+    /// Appends an entry.
     ///
     /// # Errors
-    /// Those of the file system, with the path.
+    /// Returns I/O errors, annotated with the path.
     pub fn write(&mut self, entry: &Entry) -> io::Result<()> {
         self.bytes.clear();
         let bytes = postcard::to_extend(entry, std::mem::take(&mut self.bytes))
             .map_err(|error| at(&self.path, &io::Error::other(error)))?;
         let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
         let length = length.to_le_bytes();
-        let mut head = [0; HEAD];
+        let mut head = [0; ENTRY_HEADER_LEN];
         head[..4].copy_from_slice(&length);
         head[4..8].copy_from_slice(&crc32fast::hash(&length).to_le_bytes());
         head[8..].copy_from_slice(&crc32fast::hash(&bytes).to_le_bytes());
@@ -112,226 +115,229 @@ impl Recording {
         written.map_err(|error| at(&self.path, &error))
     }
 
-    /// Hands what was written to the kernel: from here on no crash of this process loses it.
+    /// Flushes buffered entries to the kernel, so that they survive a crash of this process.
     ///
     /// # Errors
-    /// Those of the file system, with the path.
+    /// Returns I/O errors, annotated with the path.
     pub fn flush(&mut self) -> io::Result<()> {
         self.file.flush().map_err(|error| at(&self.path, &error))
     }
 }
 
-/// What was read of a recording.
+/// The parsed contents of a recording.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Recorded {
-    /// What it is of.
+pub struct ParsedRecording {
+    /// The description of the run.
     pub header: Header,
     /// The entries after the header.
     pub entries: Vec<Entry>,
-    /// The file ends in the middle of an entry: its process was killed.
+    /// Whether the last entry is incomplete because the process was killed.
     pub torn: bool,
 }
 
 /// Reads a recording.
 ///
 /// # Errors
-/// If it cannot be read, is damaged or is none. A file that was cut off is read as far as it goes; one that was cut off
-/// before it says what it is of gives [`io::ErrorKind::UnexpectedEof`]: its process was killed before it did anything.
-pub fn read(path: &Path) -> io::Result<Recorded> {
+/// Fails if the file is unreadable, corrupted or not a recording. A truncated file is read up to its last complete
+/// entry. Returns [`io::ErrorKind::UnexpectedEof`] if the header is incomplete, which means that the process was killed
+/// before it did anything.
+pub fn read(path: &Path) -> io::Result<ParsedRecording> {
     let mut bytes = Vec::new();
     File::open(path)
         .and_then(|mut file| file.read_to_end(&mut bytes))
         .map_err(|error| at(path, &error))?;
-    parse(&bytes).map_err(|why| {
-        let kind = if why == CUT_OFF {
+    parse(&bytes).map_err(|reason| {
+        let kind = if reason == TRUNCATED {
             io::ErrorKind::UnexpectedEof
         } else {
             io::ErrorKind::InvalidData
         };
-        io::Error::new(kind, format!("{}: {why}", path.display()))
+        io::Error::new(kind, format!("{}: {reason}", path.display()))
     })
 }
 
-fn parse(bytes: &[u8]) -> Result<Recorded, &'static str> {
+fn parse(bytes: &[u8]) -> Result<ParsedRecording, &'static str> {
     if bytes.len() < MAGIC.len() && MAGIC.starts_with(bytes) {
-        return Err(CUT_OFF);
+        return Err(TRUNCATED);
     }
     let mut rest = bytes
         .strip_prefix(MAGIC)
-        .ok_or("this is no recording, or one of another version of Stormglass")?;
+        .ok_or("not a recording, or recorded by a different version of Stormglass")?;
     let mut header = None;
     let mut entries = Vec::new();
     let mut torn = false;
     while !rest.is_empty() {
-        let Some((entry, behind)) = next(rest)? else {
+        let Some((entry, remaining)) = next_entry(rest)? else {
             torn = true;
             break;
         };
         match (entry, &header) {
             (Entry::Header(first), None) => header = Some(*first),
-            (_, None) | (Entry::Header(_), _) => return Err(DAMAGED),
+            (_, None) | (Entry::Header(_), _) => return Err(CORRUPTED),
             (entry, _) => entries.push(entry),
         }
-        rest = behind;
+        rest = remaining;
     }
-    let header = header.ok_or(CUT_OFF)?;
-    Ok(Recorded {
+    let header = header.ok_or(TRUNCATED)?;
+    Ok(ParsedRecording {
         header,
         entries,
         torn,
     })
 }
 
-const CUT_OFF: &str = "the recording is cut off before its first entry";
-const DAMAGED: &str = "the recording is damaged: what was written in it is not what is there. Bring it back from a copy";
+const TRUNCATED: &str = "the recording is truncated before its first entry";
+const CORRUPTED: &str = "the recording is corrupt; restore it from a backup";
 
-/// The next entry and what is behind it; `None` if the file ends before it does.
-fn next(bytes: &[u8]) -> Result<Option<(Entry, &[u8])>, &'static str> {
-    let Some((head, rest)) = bytes.split_first_chunk::<HEAD>() else {
+/// Decodes the next entry and returns it with the remaining bytes, or `None` if the entry is truncated.
+fn next_entry(bytes: &[u8]) -> Result<Option<(Entry, &[u8])>, &'static str> {
+    let Some((head, rest)) = bytes.split_first_chunk::<ENTRY_HEADER_LEN>() else {
         return Ok(None);
     };
     let word = |at: usize| [head[at], head[at + 1], head[at + 2], head[at + 3]];
-    let is_of = |at: usize, bytes: &[u8]| crc32fast::hash(bytes) == u32::from_le_bytes(word(at));
-    if !is_of(4, &word(0)) {
-        return Err(DAMAGED);
+    let checksum_matches =
+        |at: usize, bytes: &[u8]| crc32fast::hash(bytes) == u32::from_le_bytes(word(at));
+    if !checksum_matches(4, &word(0)) {
+        return Err(CORRUPTED);
     }
     let length = u32::from_le_bytes(word(0)) as usize;
     let Some((body, rest)) = rest.split_at_checked(length) else {
         return Ok(None);
     };
     match postcard::take_from_bytes(body) {
-        Ok((entry, [])) if is_of(8, body) => Ok(Some((entry, rest))),
-        _ => Err(DAMAGED),
+        Ok((entry, [])) if checksum_matches(8, body) => Ok(Some((entry, rest))),
+        _ => Err(CORRUPTED),
     }
 }
 
-/// Where a replay did something else than the recording says.
+/// A point at which a replay diverged from the recording.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Different {
-    /// When, on the clock of the run.
+pub struct ReplayDivergence {
+    /// Time of the divergence on the run's clock.
     pub at: SimTime,
-    /// What is different.
-    pub what: Difference,
+    /// The input or output that differs.
+    pub kind: DivergenceKind,
 }
 
-/// What can be different.
+/// The kind of divergence.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Difference {
-    /// An output.
+pub enum DivergenceKind {
+    /// An output differs.
     Output {
-        /// The how-manyth, from 1.
-        place: u64,
-        /// What was recorded; `None` if nothing more was.
+        /// Position of the output, starting at 1.
+        position: u64,
+        /// The recorded output, or `None` if the recording has no further output.
         recorded: Option<Output>,
-        /// What the replay did; `None` if it did nothing more.
+        /// The replayed output, or `None` if the replay produced no further output.
         replayed: Option<Output>,
     },
-    /// The recorded run went on after an input that the replay did not take.
+    /// The replay rejected an input after which the recorded run continued.
     Input {
-        /// The how-manyth, from 1.
-        place: u64,
-        /// Why it was not taken.
-        why: Refused,
+        /// Position of the input, starting at 1.
+        position: u64,
+        /// The reason for the rejection.
+        reason: InputError,
     },
 }
 
-impl fmt::Display for Different {
+impl fmt::Display for ReplayDivergence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let shown = |output: &Option<Output>| match output {
             Some(output) => format!("{output:?}"),
-            None => "nothing more".to_owned(),
+            None => "no further output".to_owned(),
         };
-        match &self.what {
-            Difference::Output {
-                place,
+        match &self.kind {
+            DivergenceKind::Output {
+                position,
                 recorded,
                 replayed,
             } => {
-                writeln!(f, "output {place} at {}ms is different", self.at)?;
+                writeln!(f, "output {position} at {}ms differs", self.at)?;
                 writeln!(f, "  recorded  {}", shown(recorded))?;
                 write!(f, "  replayed  {}", shown(replayed))
             }
-            Difference::Input { place, why } => {
-                writeln!(f, "input {place} at {}ms is different", self.at)?;
-                writeln!(f, "  recorded  it was taken")?;
-                write!(f, "  replayed  not taken: {why}")
+            DivergenceKind::Input { position, reason } => {
+                writeln!(f, "input {position} at {}ms differs", self.at)?;
+                writeln!(f, "  recorded  accepted")?;
+                write!(f, "  replayed  rejected: {reason}")
             }
         }
     }
 }
 
-/// What came of a replay.
+/// The result of a replay.
 #[derive(Debug)]
-pub struct Replayed {
-    /// How many outputs were compared.
+pub struct ReplayResult {
+    /// Number of outputs compared.
     pub outputs: u64,
-    /// How many inputs were fed.
+    /// Number of inputs fed to the engine.
     pub inputs: u64,
-    /// What came of the run, as of the real one.
-    pub outcome: Outcome,
-    /// The first difference, if there is one.
-    pub different: Option<Different>,
+    /// The outcome of the replayed run.
+    pub outcome: SimOutcome,
+    /// The first divergence, if any.
+    pub divergence: Option<ReplayDivergence>,
 }
 
-/// Feeds a recording to an engine of the same scenario and part, and compares all that it does.
-pub fn replay(recorded: &Recorded, engine: &mut AnyEngine<'static>) -> Replayed {
+/// Feeds a recording to an engine with the same scenario and instance configuration, and compares all outputs.
+pub fn replay(recorded: &ParsedRecording, engine: &mut AnyEngine<'static>) -> ReplayResult {
     let mut replay = Replay {
         at: recorded.header.part.since,
         outputs: 0,
         inputs: 0,
-        undone: VecDeque::new(),
-        began: false,
-        different: None,
+        unmatched_outputs: VecDeque::new(),
+        started: false,
+        divergence: None,
     };
-    let mut over = None;
+    let mut end = None;
     for (place, entry) in recorded.entries.iter().enumerate() {
         match entry {
             Entry::Did(outputs) => {
-                replay.undone.extend(engine.outputs().drain(..));
+                replay.unmatched_outputs.extend(engine.outputs().drain(..));
                 replay.compare(outputs);
             }
-            Entry::Ended(why, quiet_since) => {
-                replay.undone.extend(engine.outputs().drain(..));
-                replay.nothing_more();
-                over = Some((*why, *quiet_since));
+            Entry::Ended(reason, quiet_since) => {
+                replay.unmatched_outputs.extend(engine.outputs().drain(..));
+                replay.check_no_extra_outputs();
+                end = Some((*reason, *quiet_since));
             }
             input => {
-                replay.nothing_more();
+                replay.check_no_extra_outputs();
                 replay.inputs += 1;
                 let is_last = place + 1 == recorded.entries.len();
-                if replay.different.is_some() {
+                if replay.divergence.is_some() {
                     break;
                 }
-                // A panic is what came of it, and is recorded as its end.
+                // A panic is a valid outcome, which the recording stores as the end of the run.
                 let fed = catch_unwind(AssertUnwindSafe(|| replay.feed(input, engine)));
                 match fed.unwrap_or(Ok(())) {
                     Ok(()) => (),
-                    // It ended the recorded run too: a process that cannot read its disk does not start.
+                    // The error also ended the recorded run. For example, a process that cannot read its disk does not
+                    // start.
                     Err(_) if is_last => break,
-                    Err(why) => replay.differs(Difference::Input {
-                        place: replay.inputs,
-                        why,
+                    Err(reason) => replay.record_divergence(DivergenceKind::Input {
+                        position: replay.inputs,
+                        reason,
                     }),
                 }
             }
         }
-        if replay.different.is_some() {
+        if replay.divergence.is_some() {
             break;
         }
     }
-    let outcome = finish(engine, over.unwrap_or((Ended::Time, None)));
-    Replayed {
+    let outcome = finish(engine, end.unwrap_or((StopReason::Time, None)));
+    ReplayResult {
         outputs: replay.outputs,
         inputs: replay.inputs,
         outcome,
-        different: replay.different,
+        divergence: replay.divergence,
     }
 }
 
-/// Ends a run as it is recorded.
-pub fn finish(engine: &mut AnyEngine<'static>, over: (Ended, Option<SimTime>)) -> Outcome {
-    match over {
-        (Ended::Panicked, _) => engine.panicked(),
+/// Ends a run with the recorded stop reason and returns its outcome.
+pub fn finish(engine: &mut AnyEngine<'static>, end: (StopReason, Option<SimTime>)) -> SimOutcome {
+    match end {
+        (StopReason::Panicked, _) => engine.outcome_after_panic(),
         (ended, quiet_since) => engine.end(ended, quiet_since),
     }
 }
@@ -340,24 +346,24 @@ struct Replay {
     at: SimTime,
     outputs: u64,
     inputs: u64,
-    /// What the replay did in the turn whose outputs are being compared, and the recording has not told yet: it tells of a
-    /// turn in as many entries as that took commits.
-    undone: VecDeque<Output>,
-    /// The processes were started.
-    began: bool,
-    different: Option<Different>,
+    /// Replayed outputs of the current loop iteration that have not been compared yet. The recording has one output
+    /// entry per commit, so an iteration can span several entries.
+    unmatched_outputs: VecDeque<Output>,
+    /// Whether the processes have started.
+    started: bool,
+    divergence: Option<ReplayDivergence>,
 }
 
 impl Replay {
-    fn feed(&mut self, input: &Entry, engine: &mut AnyEngine<'static>) -> Result<(), Refused> {
+    fn feed(&mut self, input: &Entry, engine: &mut AnyEngine<'static>) -> Result<(), InputError> {
         match input {
-            // Nobody starts twice; whoever says so has not recorded it.
-            Entry::Started(_) if self.began => return Err(Refused::NotHere),
-            Entry::Started(lives) => {
-                self.began = true;
-                engine.start(lives)?;
+            // A genuine recording never has two start entries.
+            Entry::Started(_) if self.started => return Err(InputError::NotHere),
+            Entry::Started(boot_states) => {
+                self.started = true;
+                engine.start(boot_states)?;
             }
-            _ if !self.began => return Err(Refused::NotHere),
+            _ if !self.started => return Err(InputError::NotHere),
             Entry::Advanced(now) => {
                 self.at = *now;
                 engine.advance(*now);
@@ -368,31 +374,32 @@ impl Replay {
             }
             Entry::Asked(now, node, request) => {
                 self.at = *now;
-                match engine.ask(*now, *node, request) {
-                    Err(Refused::Unreadable) => return Err(Refused::Unreadable),
-                    // It was recorded before it was asked: it may be for somebody who is not here.
-                    Ok(()) | Err(Refused::NotHere | Refused::Stranger | Refused::TooLate) => (),
+                match engine.submit_request(*now, *node, request) {
+                    Err(InputError::Unreadable) => return Err(InputError::Unreadable),
+                    // Requests are recorded before they are submitted, so one may target a node that is not local.
+                    Ok(())
+                    | Err(InputError::NotHere | InputError::Stranger | InputError::TooLate) => (),
                 }
             }
-            Entry::Closed => engine.close(),
+            Entry::Closed => engine.stop_workload(),
             Entry::Header(_) | Entry::Did(_) | Entry::Ended(..) => (),
         }
         Ok(())
     }
 
-    fn differs(&mut self, what: Difference) {
-        self.different = Some(Different { at: self.at, what });
+    fn record_divergence(&mut self, kind: DivergenceKind) {
+        self.divergence = Some(ReplayDivergence { at: self.at, kind });
     }
 
-    /// The recording tells of these outputs.
+    /// Compares the next replayed outputs with `recorded`.
     fn compare(&mut self, recorded: &[Output]) {
         for recorded in recorded {
-            let replayed = self.undone.pop_front();
+            let replayed = self.unmatched_outputs.pop_front();
             self.outputs += 1;
             if Some(recorded) != replayed.as_ref() {
-                let (place, recorded) = (self.outputs, Some(recorded.clone()));
-                return self.differs(Difference::Output {
-                    place,
+                let (position, recorded) = (self.outputs, Some(recorded.clone()));
+                return self.record_divergence(DivergenceKind::Output {
+                    position,
                     recorded,
                     replayed,
                 });
@@ -400,11 +407,11 @@ impl Replay {
         }
     }
 
-    /// The recording goes on: all that was done in the turn before has been told.
-    fn nothing_more(&mut self) {
-        if let Some(replayed) = self.undone.pop_front() {
-            self.differs(Difference::Output {
-                place: self.outputs + 1,
+    /// Reports a divergence if the previous iteration left replayed outputs that are not in the recording.
+    fn check_no_extra_outputs(&mut self) {
+        if let Some(replayed) = self.unmatched_outputs.pop_front() {
+            self.record_divergence(DivergenceKind::Output {
+                position: self.outputs + 1,
                 recorded: None,
                 replayed: Some(replayed),
             });

@@ -1,33 +1,33 @@
-//! Foreign text in messages: cut, and harmless on a terminal.
+//! Truncates and escapes untrusted text so that error messages can safely print it to a terminal.
 
 use std::path::Path;
 
-use sim_core::kernel::text::is_harmless;
+use sim_core::kernel::text::is_printable;
 
-/// The longest text that a message repeats, in characters.
-const SHOWN_MAX: usize = 60;
-/// The same for a path, whose end matters.
+/// Maximum length of text quoted in an error message, in characters.
+const MAX_QUOTED_CHARS: usize = 60;
+/// Maximum length of a quoted path. The limit is higher because the end of a path matters.
 const PATH_MAX: usize = 400;
 
-/// What somebody wrote, to be shown in a message.
-pub(crate) fn shown(text: &str) -> String {
-    cut(text, SHOWN_MAX)
+/// Truncates and escapes user input for an error message.
+pub(crate) fn sanitize(text: &str) -> String {
+    truncate_and_escape(text, MAX_QUOTED_CHARS)
 }
 
-/// A path, to be shown in a message.
+/// Truncates and escapes a path for an error message.
 pub(crate) fn path(path: &Path) -> String {
-    cut(&path.to_string_lossy(), PATH_MAX)
+    truncate_and_escape(&path.to_string_lossy(), PATH_MAX)
 }
 
-/// At most `max` characters of a text.
-pub(crate) fn cut(text: &str, max: usize) -> String {
+/// Truncates `text` to `max` characters and escapes the unprintable ones.
+pub(crate) fn truncate_and_escape(text: &str, max: usize) -> String {
     let mut out = String::new();
     for (at, c) in text.chars().enumerate() {
         if at == max {
             out.push('…');
             break;
         }
-        if is_harmless(c) {
+        if is_printable(c) {
             out.push(c);
         } else {
             out.extend(c.escape_unicode());
@@ -41,12 +41,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn foreign_text_is_cut_and_made_harmless() {
+    fn untrusted_text_is_truncated_and_escaped() {
         assert_eq!(
-            shown("a\u{1b}[31m\n\u{202e}"),
+            sanitize("a\u{1b}[31m\n\u{202e}"),
             "a\\u{1b}[31m\\u{a}\\u{202e}"
         );
-        assert_eq!(shown(&"x".repeat(1000)).chars().count(), SHOWN_MAX + 1);
+        assert_eq!(
+            sanitize(&"x".repeat(1000)).chars().count(),
+            MAX_QUOTED_CHARS + 1
+        );
         assert_eq!(path(Path::new("a/b\r")), "a/b\\u{d}");
     }
 }

@@ -1,5 +1,5 @@
 #!/bin/sh
-# How DejaVuSans-subset.ttf was made: Latin-1, Greek, arrows, mathematics, super- and subscripts, shapes (fonttools 4.68).
+# Generates DejaVuSans-subset.ttf with fonttools 4.68. Keeps Latin-1, Greek, arrows, math symbols, superscripts, subscripts and shapes.
 set -eu
 pyftsubset "${1:-/usr/share/fonts/truetype/dejavu/DejaVuSans.ttf}" --output-file="$(dirname "$0")/DejaVuSans-subset.ttf" \
   --layout-features='' --no-hinting --drop-tables+=GPOS,GSUB,GDEF,kern,FFTM --name-IDs=0,1,2,3,4,5,6,13,14 \

@@ -1,7 +1,7 @@
-// Puts the page together: markup, style and script become viz/assets/run.html, in which only the runs are missing. The policy of
-// the page names its script and its style by their hashes, so a browser runs nothing else, whatever the data are.
+// Bundles the markup, styles and script into viz/assets/run.html, the template into which runs are embedded. The Content Security Policy
+// allows the script and styles by hash, so the browser executes nothing else, regardless of the trace data.
 //
-// `node build.mjs` writes it, `node build.mjs --check` fails if it is not what these sources give.
+// `node build.mjs` writes the file. `node build.mjs --check` fails if the file is out of date.
 
 import { createHash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -18,12 +18,12 @@ async function bundled(file) {
 
 const hash = (text) => `'sha256-${createHash("sha256").update(text).digest("base64")}'`;
 const [js, css] = await Promise.all([bundled("src/main.ts"), bundled("style.css")]);
-if (/<\/(script|style)|<!--/i.test(js + css)) throw new Error("the bundle would end its own element");
+if (/<\/(script|style)|<!--/i.test(js + css)) throw new Error("the bundle contains markup that would close its script or style element");
 const parts = { js, css, script: hash(js), style: hash(css) };
 const page = readFileSync(`${here}page.html`, "utf8").replace(/\{(js|css|script|style)\}/g, (_, name) => parts[name]);
 
 if (!process.argv.includes("--check")) writeFileSync(target, page);
 else if (readFileSync(target, "utf8") !== page) {
-  console.error("viz/assets/run.html is not what viz/page gives: `npm run build` there makes it anew");
+  console.error("viz/assets/run.html is out of date: run `npm run build` in viz/page");
   process.exit(1);
 }

@@ -1,4 +1,4 @@
-// Takes the picture of a page for the README: `node picture.mjs PAGE.html ../pictures/run.png`, where chromium is installed.
+// Takes the README screenshot of the trace viewer: `node picture.mjs PAGE.html ../pictures/run.png`. Requires Chromium.
 
 import { resolve } from "node:path";
 import { chromium } from "playwright-core";

@@ -1,4 +1,4 @@
-// Runs the tests: Node knows no TypeScript, so they are bundled first, beside their sources, to which their paths are relative.
+// Bundles and runs the tests, because Node cannot run TypeScript directly. Relative paths resolve against the test sources.
 
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, rmSync } from "node:fs";

@@ -1,7 +1,7 @@
-//! Where plotters draws: what it asks of a backend becomes four kinds of strokes, which `svg` and `png` make.
+//! A plotters backend that reduces all drawing calls to four primitives, which `svg` and `png` implement.
 //!
-//! A backend of plotters works in whole pixels. Ours are hundredths of one, so that places, widths and letters are as
-//! fine as the outputs can show.
+//! Plotters backends use integer coordinates. This backend's unit is 1/100 pixel, which gives positions, widths and
+//! text subpixel precision.
 
 use std::convert::Infallible;
 
@@ -12,33 +12,33 @@ use plotters_backend::{
 };
 
 use crate::font;
-use crate::theme::Ink;
+use crate::theme::ColorRole;
 
-/// A place in pixels, from the upper left corner.
+/// A position in pixels, relative to the top left corner.
 pub(crate) type Coord = (f64, f64);
 
-/// Lengths of strokes and gaps in turn, in pixels; empty for a line without gaps.
+/// Alternating dash and gap lengths in pixels. Empty for a solid line.
 pub(crate) type Dash = &'static [f64];
 
-/// Makes a file of what is drawn, the later over the earlier. All lengths are pixels.
+/// An output format. Later calls paint over earlier ones. All lengths are in pixels.
 pub(crate) trait Painter {
-    /// Comes first, with width and height.
+    /// Sets the width and height. Called before any other method.
     fn begin(&mut self, size: Coord);
 
-    /// A line through places.
-    fn line(&mut self, places: &[Coord], ink: Ink, width: f64, dash: Dash);
+    /// Draws a polyline.
+    fn line(&mut self, points: &[Coord], color_role: ColorRole, width: f64, dash: Dash);
 
-    /// What a closed line surrounds, with an opacity between 0 and 1.
-    fn area(&mut self, corners: &[Coord], ink: Ink, opacity: f64);
+    /// Fills a polygon with an opacity between 0 and 1.
+    fn polygon(&mut self, corners: &[Coord], color_role: ColorRole, opacity: f64);
 
-    /// A full circle.
-    fn disc(&mut self, centre: Coord, radius: f64, ink: Ink);
+    /// Draws a filled circle.
+    fn circle(&mut self, center: Coord, radius: f64, color_role: ColorRole);
 
-    /// A text; `at` lies on its baseline.
-    fn text(&mut self, at: Coord, anchor: HPos, size: f64, ink: Ink, text: &str);
+    /// Draws text with `at` on its baseline.
+    fn text(&mut self, at: Coord, anchor: HPos, size: f64, color_role: ColorRole, text: &str);
 }
 
-/// A painter as plotters knows it.
+/// An adapter from a [`Painter`] to a plotters backend.
 pub(crate) struct Backend<'a, P> {
     painter: &'a mut P,
     size: (u32, u32),
@@ -46,10 +46,13 @@ pub(crate) struct Backend<'a, P> {
 }
 
 impl<'a, P: Painter> Backend<'a, P> {
-    /// A backend for a picture of so many pixels.
+    /// Creates a backend for an image of the given size in pixels.
     pub(crate) fn new(painter: &'a mut P, (width, height): Coord) -> Backend<'a, P> {
         painter.begin((width, height));
-        let size = (units(width).unsigned_abs(), units(height).unsigned_abs());
+        let size = (
+            to_backend_units(width).unsigned_abs(),
+            to_backend_units(height).unsigned_abs(),
+        );
         Backend {
             painter,
             size,
@@ -58,12 +61,12 @@ impl<'a, P: Painter> Backend<'a, P> {
     }
 }
 
-/// The unit of plotters for a length in pixels.
+/// Converts pixels to backend units.
 #[expect(
     clippy::cast_possible_truncation,
-    reason = "pictures have some thousand pixels, and a cast saturates"
+    reason = "images are a few thousand pixels wide, and the cast saturates"
 )]
-pub(crate) fn units(pixels: f64) -> i32 {
+pub(crate) fn to_backend_units(pixels: f64) -> i32 {
     (pixels * 100.0).round() as i32
 }
 
@@ -71,11 +74,11 @@ fn pixels(length: impl Into<f64>) -> f64 {
     length.into() / 100.0
 }
 
-fn place((x, y): BackendCoord) -> Coord {
+fn to_coord((x, y): BackendCoord) -> Coord {
     (pixels(x), pixels(y))
 }
 
-type Drawn = Result<(), DrawingErrorKind<Infallible>>;
+type DrawResult = Result<(), DrawingErrorKind<Infallible>>;
 
 impl<P: Painter> DrawingBackend for Backend<'_, P> {
     type ErrorType = Infallible;
@@ -84,15 +87,15 @@ impl<P: Painter> DrawingBackend for Backend<'_, P> {
         self.size
     }
 
-    fn ensure_prepared(&mut self) -> Drawn {
+    fn ensure_prepared(&mut self) -> DrawResult {
         Ok(())
     }
 
-    fn present(&mut self) -> Drawn {
+    fn present(&mut self) -> DrawResult {
         Ok(())
     }
 
-    fn draw_pixel(&mut self, (x, y): BackendCoord, color: BackendColor) -> Drawn {
+    fn draw_pixel(&mut self, (x, y): BackendCoord, color: BackendColor) -> DrawResult {
         self.draw_rect((x, y), (x + 1, y + 1), &color, true)
     }
 
@@ -101,7 +104,7 @@ impl<P: Painter> DrawingBackend for Backend<'_, P> {
         from: BackendCoord,
         to: BackendCoord,
         style: &S,
-    ) -> Drawn {
+    ) -> DrawResult {
         self.draw_path([from, to], style)
     }
 
@@ -111,7 +114,7 @@ impl<P: Painter> DrawingBackend for Backend<'_, P> {
         (right, bottom): BackendCoord,
         style: &S,
         fill: bool,
-    ) -> Drawn {
+    ) -> DrawResult {
         let corners = [(left, top), (right, top), (right, bottom), (left, bottom)];
         if fill {
             self.fill_polygon(corners, style)
@@ -124,11 +127,11 @@ impl<P: Painter> DrawingBackend for Backend<'_, P> {
         &mut self,
         path: I,
         style: &S,
-    ) -> Drawn {
-        let places: Vec<Coord> = path.into_iter().map(place).collect();
-        if let (Some(ink), true) = (Ink::of(style.color()), places.len() > 1) {
+    ) -> DrawResult {
+        let points: Vec<Coord> = path.into_iter().map(to_coord).collect();
+        if let (Some(color_role), true) = (ColorRole::decode(style.color()), points.len() > 1) {
             let width = pixels(style.stroke_width());
-            self.painter.line(&places, ink, width, self.dash);
+            self.painter.line(&points, color_role, width, self.dash);
         }
         Ok(())
     }
@@ -139,9 +142,10 @@ impl<P: Painter> DrawingBackend for Backend<'_, P> {
         radius: u32,
         style: &S,
         _fill: bool,
-    ) -> Drawn {
-        if let Some(ink) = Ink::of(style.color()) {
-            self.painter.disc(place(center), pixels(radius), ink);
+    ) -> DrawResult {
+        if let Some(color_role) = ColorRole::decode(style.color()) {
+            self.painter
+                .circle(to_coord(center), pixels(radius), color_role);
         }
         Ok(())
     }
@@ -150,10 +154,11 @@ impl<P: Painter> DrawingBackend for Backend<'_, P> {
         &mut self,
         vert: I,
         style: &S,
-    ) -> Drawn {
-        let corners: Vec<Coord> = vert.into_iter().map(place).collect();
-        if let Some(ink) = Ink::of(style.color()) {
-            self.painter.area(&corners, ink, style.color().alpha);
+    ) -> DrawResult {
+        let corners: Vec<Coord> = vert.into_iter().map(to_coord).collect();
+        if let Some(color_role) = ColorRole::decode(style.color()) {
+            self.painter
+                .polygon(&corners, color_role, style.color().alpha);
         }
         Ok(())
     }
@@ -163,18 +168,19 @@ impl<P: Painter> DrawingBackend for Backend<'_, P> {
         text: &str,
         style: &S,
         pos: BackendCoord,
-    ) -> Drawn {
+    ) -> DrawResult {
         let size = pixels(style.size());
-        let (x, y) = place(pos);
-        // Capitals of the font are 0.73 em high, its longest tails 0.24 em.
+        let (x, y) = to_coord(pos);
+        // The font's cap height is 0.73 em, and its longest descenders are 0.24 em.
         let baseline = match style.anchor().v_pos {
             VPos::Top => y + size * 0.76,
             VPos::Center => y + size * 0.365,
             VPos::Bottom => y - size * 0.24,
         };
-        if let (Some(ink), false) = (Ink::of(style.color()), text.is_empty()) {
+        if let (Some(color_role), false) = (ColorRole::decode(style.color()), text.is_empty()) {
             let anchor = style.anchor().h_pos;
-            self.painter.text((x, baseline), anchor, size, ink, text);
+            self.painter
+                .text((x, baseline), anchor, size, color_role, text);
         }
         Ok(())
     }
@@ -185,12 +191,13 @@ impl<P: Painter> DrawingBackend for Backend<'_, P> {
         style: &S,
     ) -> Result<(u32, u32), DrawingErrorKind<Infallible>> {
         let size = pixels(style.size());
-        let width = units(font::width(text, size)).unsigned_abs();
-        Ok((width, units(size).unsigned_abs()))
+        let width = to_backend_units(font::width(text, size)).unsigned_abs();
+        Ok((width, to_backend_units(size).unsigned_abs()))
     }
 }
 
-/// An element whose lines have gaps. Those of plotters have one length of stroke, and each stroke is a line of its own.
+/// An element with a dash pattern. The dashed lines in plotters support only one dash length and emit each dash as a
+/// separate line.
 pub(crate) struct Dashed<'b, P: Painter, C: Clone>(
     pub(crate) DynElement<'static, Backend<'b, P>, C>,
     pub(crate) Dash,
@@ -208,12 +215,12 @@ impl<'a, P: Painter, C: Clone> PointCollection<'a, C> for &'a Dashed<'_, P, C> {
 impl<'b, P: Painter, C: Clone> Drawable<Backend<'b, P>> for Dashed<'b, P, C> {
     fn draw<I: Iterator<Item = BackendCoord>>(
         &self,
-        places: I,
+        points: I,
         backend: &mut Backend<'b, P>,
         parent: (u32, u32),
-    ) -> Drawn {
+    ) -> DrawResult {
         backend.dash = self.1;
-        let drawn = self.0.draw(places, backend, parent);
+        let drawn = self.0.draw(points, backend, parent);
         backend.dash = &[];
         drawn
     }

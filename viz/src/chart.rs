@@ -1,4 +1,4 @@
-//! What a chart is: a plain value that says what is shown, not where.
+//! The chart data model, independent of layout.
 
 use crate::table::Table;
 use crate::theme::Theme;
@@ -7,104 +7,104 @@ use crate::{png, svg};
 /// A chart with a title, two axes and a body. [`Chart::svg`] and [`Chart::png`] draw it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Chart {
-    /// One line that says what is compared; broken into several if it is long.
+    /// The title. Long titles are wrapped.
     pub title: String,
-    /// Smaller, below the title: the protocol, the parameters, how many runs. May be empty.
+    /// Smaller text below the title, such as the protocol, parameters and number of runs. May be empty.
     pub subtitle: String,
     /// The horizontal axis.
     pub x: Axis,
     /// The vertical axis.
     pub y: Axis,
-    /// What is drawn.
+    /// The plotted data.
     pub body: Body,
-    /// Stretches of the horizontal axis that are shaded.
+    /// Shaded intervals of the horizontal axis.
     pub shades: Vec<Shade>,
-    /// Sentences below the chart. What drawing leaves out (a zero on a log axis) is added by itself.
+    /// Notes below the chart. The renderer adds a note for values that it omits, such as a zero on a log axis.
     pub notes: Vec<String>,
-    /// Width and height in pixels; a long legend or many notes make a picture higher.
+    /// Width and height in pixels. A long legend or many notes increase the height.
     pub size: (u32, u32),
 }
 
-/// A stretch of the horizontal axis.
+/// A shaded interval of the horizontal axis.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Shade {
-    /// Where it begins.
+    /// Start of the interval.
     pub from: f64,
-    /// Where it ends.
+    /// End of the interval.
     pub to: f64,
 }
 
-/// What is drawn between the axes.
+/// The content of the plot area.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Body {
     /// Lines, points, steps or curves.
     Series(Vec<Series>),
-    /// A table of colours.
-    Heat(Heat),
+    /// A heat map.
+    HeatMap(HeatMap),
 }
 
-/// An axis: what it measures and how it is divided.
+/// The label, unit, scale and range of an axis.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct Axis {
-    /// What is measured, without the unit.
+    /// Name of the quantity, without the unit.
     pub label: String,
-    /// What the numbers count.
+    /// Unit of the values.
     pub unit: Unit,
-    /// How numbers become places.
+    /// Linear or logarithmic scale.
     pub scale: Scale,
-    /// The values that were sampled: they are the ticks if there are few. Empty: the axis chooses.
+    /// The sampled values, used as ticks if there are few. If empty, ticks are chosen automatically.
     pub ticks: Vec<f64>,
-    /// The ends of the axis. `None`: what the data need.
+    /// The axis limits. If `None`, they are derived from the data.
     pub range: Option<(f64, f64)>,
 }
 
-/// What the numbers of an axis count.
+/// The unit of an axis.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub enum Unit {
-    /// Nothing that has to be said: nodes, messages.
+    /// A plain count, such as nodes or messages.
     #[default]
     None,
-    /// Nanoseconds, shown in the unit that suits the largest: ns, µs, ms or s.
+    /// Nanoseconds, displayed in ns, µs, ms or s depending on the largest value.
     Nanoseconds,
     /// Bytes, shown in B, kB, MB or GB (powers of 1000).
     Bytes,
-    /// Shares of one, shown in per cent.
-    Share,
-    /// Another one, by its name: `messages/s`.
+    /// A fraction, displayed as a percentage.
+    Fraction,
+    /// A custom unit, such as `messages/s`.
     Named(String),
 }
 
-/// How numbers become places.
+/// The scale of an axis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum Scale {
-    /// Equal steps are equal distances.
+    /// A linear scale.
     #[default]
     Linear,
-    /// Equal factors are equal distances; what is not above zero has no place.
+    /// A logarithmic scale. Only positive values can be plotted.
     Log,
 }
 
-/// Points with one name, one colour and one marker.
+/// A data series with its own name, color and marker.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Series {
-    /// As the legend calls it. Empty: it is not in the legend.
+    /// The legend label. If empty, the series has no legend entry.
     pub name: String,
-    /// In the order in which a line joins them.
+    /// The points, in drawing order.
     pub points: Vec<Point>,
-    /// How they are drawn.
+    /// The drawing style.
     pub shape: Shape,
-    /// What theory says: dashed, in the same colour.
+    /// The theoretical curve, drawn dashed in the same color.
     pub theory: Option<Curve>,
-    /// What was fitted: dotted, in the same colour.
+    /// The fitted curve, drawn dotted in the same color.
     pub fit: Option<Curve>,
 }
 
-/// A value with its interval; `low` and `high` are `y` if there is none.
+/// A data point with an interval. Without an interval, `low` and `high` equal `y`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Point {
-    /// Where on the horizontal axis.
+    /// The horizontal coordinate.
     pub x: f64,
-    /// The value, mostly a mean. Where a curve has a gap, it is no number.
+    /// The value, usually a mean. NaN marks a gap in a curve.
     pub y: f64,
     /// The lower end of the interval.
     pub low: f64,
@@ -112,52 +112,52 @@ pub struct Point {
     pub high: f64,
 }
 
-/// How the points of a series are drawn.
+/// The drawing style of a series.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shape {
-    /// A marker at each point, a bar for its interval, a line between them unless there is a line of theory or a fit.
+    /// Markers with error bars, connected by a line unless the series has a theoretical or fitted curve.
     Line,
-    /// Markers and bars, no line.
+    /// Markers with error bars and no line.
     Points,
-    /// Steps, as a distribution function has them: the value holds from its `x` to the next.
+    /// A step function, such as a CDF. Each value holds until the next `x`.
     Steps,
     /// A line without markers; the interval is a band.
     Curve,
 }
 
-/// A line that was computed, with its words in the legend.
+/// A computed curve with a legend label.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Curve {
-    /// As the legend calls it: `n·(n−1)`, `n^1.98`.
+    /// The legend label, such as `n·(n−1)` or `n^1.98`.
     pub label: String,
-    /// The line, from left to right.
+    /// The points, from left to right.
     pub points: Vec<(f64, f64)>,
 }
 
-/// A table of colours: one value for each pair of two parameters.
+/// A heat map with one value for each combination of two parameters.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Heat {
+pub struct HeatMap {
     /// The columns, from left to right.
     pub columns: Vec<String>,
     /// The rows, from the bottom up.
     pub rows: Vec<String>,
     /// `values[row][column]`; `None` where nothing was measured.
     pub values: Vec<Vec<Option<f64>>>,
-    /// What the colours mean: the axis of the scale bar.
+    /// The axis of the color bar.
     pub value: Axis,
 }
 
 impl Chart {
-    /// A chart of series, with 760 × 460 pixels.
+    /// Creates a 760 × 460 pixel chart of the given series.
     #[must_use]
-    pub fn of_series(title: &str, x: Axis, y: Axis, series: Vec<Series>) -> Chart {
+    pub fn from_series(title: &str, x: Axis, y: Axis, series: Vec<Series>) -> Chart {
         Chart::new(title, x, y, Body::Series(series))
     }
 
-    /// A heat map, with 760 × 460 pixels. Of `x` and `y` only labels and units count.
+    /// Creates a 760 × 460 pixel heat map. Only the labels and units of `x` and `y` are used.
     #[must_use]
-    pub fn of_heat(title: &str, x: Axis, y: Axis, heat: Heat) -> Chart {
-        Chart::new(title, x, y, Body::Heat(heat))
+    pub fn from_heat_map(title: &str, x: Axis, y: Axis, heat: HeatMap) -> Chart {
+        Chart::new(title, x, y, Body::HeatMap(heat))
     }
 
     fn new(title: &str, x: Axis, y: Axis, body: Body) -> Chart {
@@ -173,24 +173,25 @@ impl Chart {
         }
     }
 
-    /// The text of an SVG file.
+    /// Renders the chart as an SVG file.
     #[must_use]
     pub fn svg(&self, theme: Theme) -> String {
-        svg::file(self, theme)
+        svg::render_chart(self, theme)
     }
 
-    /// An SVG element for a page that defines the colours: see [`crate::report`].
+    /// Renders an SVG element for an HTML page that defines the colors. See [`crate::report`].
     pub(crate) fn inline_svg(&self) -> String {
         svg::inline(self)
     }
 
-    /// The bytes of a PNG file with `scale` pixels for each of [`Chart::size`]; 2 is sharp on most screens and in print.
+    /// Renders the chart as a PNG file of `scale` times [`Chart::size`]. A scale of 2 is sharp on most screens and in
+    /// print.
     #[must_use]
     pub fn png(&self, theme: Theme, scale: u32) -> Vec<u8> {
-        png::file(self, theme, scale)
+        png::render_chart(self, theme, scale)
     }
 
-    /// The numbers that the chart shows, one row a point.
+    /// Returns the chart's data as a table with one row per point.
     #[must_use]
     pub fn table(&self) -> Table {
         Table::of(self)
@@ -198,7 +199,7 @@ impl Chart {
 }
 
 impl Axis {
-    /// A linear axis without a unit.
+    /// Creates a linear axis without a unit.
     #[must_use]
     pub fn linear(label: &str) -> Axis {
         Axis {
@@ -207,7 +208,7 @@ impl Axis {
         }
     }
 
-    /// A log axis without a unit.
+    /// Creates a log axis without a unit.
     #[must_use]
     pub fn log(label: &str) -> Axis {
         Axis {
@@ -216,19 +217,19 @@ impl Axis {
         }
     }
 
-    /// The same axis with a unit.
+    /// Sets the unit.
     #[must_use]
     pub fn with_unit(self, unit: Unit) -> Axis {
         Axis { unit, ..self }
     }
 
-    /// The same axis with the sampled values as its ticks.
+    /// Sets the sampled values to use as ticks.
     #[must_use]
     pub fn with_ticks(self, ticks: Vec<f64>) -> Axis {
         Axis { ticks, ..self }
     }
 
-    /// The same axis from `low` to `high`.
+    /// Sets the axis limits.
     #[must_use]
     pub fn with_range(self, low: f64, high: f64) -> Axis {
         Axis {
@@ -239,7 +240,7 @@ impl Axis {
 }
 
 impl Series {
-    /// A series without theory and fit.
+    /// Creates a series without a theoretical or fitted curve.
     #[must_use]
     pub fn new(name: &str, shape: Shape, points: Vec<Point>) -> Series {
         Series {
@@ -251,14 +252,14 @@ impl Series {
         }
     }
 
-    /// The distribution function of samples: at each value, the share that is not above it.
+    /// Returns the empirical CDF of `samples`.
     #[must_use]
-    pub fn distribution(name: &str, samples: &[f64]) -> Series {
+    pub fn cdf(name: &str, samples: &[f64]) -> Series {
         let mut sorted: Vec<f64> = samples.iter().copied().filter(|x| x.is_finite()).collect();
         sorted.sort_by(f64::total_cmp);
         let mut points: Vec<Point> = Vec::new();
         for (index, x) in sorted.iter().enumerate() {
-            let share = float(index + 1) / float(sorted.len());
+            let share = to_f64(index + 1) / to_f64(sorted.len());
             match points.last_mut() {
                 Some(last) if last.x == *x => *last = Point::exact(*x, share),
                 _ => points.push(Point::exact(*x, share)),
@@ -267,7 +268,7 @@ impl Series {
         Series::new(name, Shape::Steps, points)
     }
 
-    /// The same series with a dashed line.
+    /// Adds a theoretical curve (dashed).
     #[must_use]
     pub fn with_theory(self, label: &str, points: Vec<(f64, f64)>) -> Series {
         Series {
@@ -276,7 +277,7 @@ impl Series {
         }
     }
 
-    /// The same series with a dotted line.
+    /// Adds a fitted curve (dotted).
     #[must_use]
     pub fn with_fit(self, label: &str, points: Vec<(f64, f64)>) -> Series {
         Series {
@@ -287,7 +288,7 @@ impl Series {
 }
 
 impl Point {
-    /// A value without an interval.
+    /// Creates a point without an interval.
     #[must_use]
     pub fn exact(x: f64, y: f64) -> Point {
         Point {
@@ -312,11 +313,11 @@ impl Curve {
     }
 }
 
-/// A count as a float.
+/// Converts a count to `f64`.
 #[expect(
     clippy::cast_precision_loss,
     reason = "numbers of points and rows are far below 2^53"
 )]
-pub(crate) fn float(count: usize) -> f64 {
+pub(crate) fn to_f64(count: usize) -> f64 {
     count as f64
 }

@@ -1,7 +1,7 @@
-//! The font that every picture is laid out with: a part of DejaVu Sans, inside the program.
+//! The embedded subset of DejaVu Sans that is used for all layout.
 //!
-//! No font of the host is asked, so that labels are as wide on every computer. A viewer of an SVG that lacks DejaVu
-//! takes Verdana, which has the same widths, or another font, nearly all of which are narrower.
+//! Host fonts are never used, so label widths are identical on every machine. An SVG viewer without DejaVu falls back
+//! to Verdana, which has the same widths, or to another font, which is almost always narrower.
 
 use std::sync::LazyLock;
 
@@ -9,26 +9,26 @@ use ab_glyph::{Font, FontRef, Glyph, PxScale, point};
 
 static FONT: LazyLock<FontRef<'static>> = LazyLock::new(|| {
     FontRef::try_from_slice(include_bytes!("../assets/DejaVuSans-subset.ttf"))
-        .expect("the font is part of the program")
+        .expect("the embedded font is valid")
 });
 
-/// How wide a text is, in pixels, if one em is `size` pixels.
+/// Returns the width of `text` in pixels at a font size of `size` pixels per em.
 pub(crate) fn width(text: &str, size: f64) -> f64 {
     let units: f64 = text.chars().map(advance).sum();
     units / units_per_em() * size
 }
 
-/// The outline of every glyph of a text that starts at (`x`, `y`), a point of the baseline.
+/// Returns the glyph outlines of `text`, starting at the baseline point (`x`, `y`).
 pub(crate) fn outlines(text: &str, size: f64, x: f64, y: f64) -> Vec<ab_glyph::OutlinedGlyph> {
-    // A scale of this crate is the height from the lowest to the highest line, not the em.
+    // The scale in `ab_glyph` is the distance from descent to ascent, not the em size.
     let height = f64::from(FONT.height_unscaled()) / units_per_em() * size;
     let mut found = Vec::new();
     let mut right = x;
     for letter in text.chars() {
         let glyph = Glyph {
             id: FONT.glyph_id(letter),
-            scale: PxScale::from(single(height)),
-            position: point(single(right), single(y)),
+            scale: PxScale::from(to_f32(height)),
+            position: point(to_f32(right), to_f32(y)),
         };
         found.extend(FONT.outline_glyph(glyph));
         right += advance(letter) / units_per_em() * size;
@@ -36,7 +36,7 @@ pub(crate) fn outlines(text: &str, size: f64, x: f64, y: f64) -> Vec<ab_glyph::O
     found
 }
 
-/// Breaks a text at spaces into lines that are at most so wide; a word that is wider has a line of its own.
+/// Wraps text at spaces to a width of `limit`. A longer word gets its own line.
 pub(crate) fn wrap(text: &str, size: f64, limit: f64) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in text.split(' ').filter(|word| !word.is_empty()) {
@@ -56,15 +56,15 @@ fn advance(letter: char) -> f64 {
 }
 
 fn units_per_em() -> f64 {
-    f64::from(FONT.units_per_em().expect("DejaVu says it"))
+    f64::from(FONT.units_per_em().expect("DejaVu defines units per em"))
 }
 
-/// A position of a picture as glyphs have it.
+/// Converts a coordinate to `f32` for glyph positioning.
 #[expect(
     clippy::cast_possible_truncation,
-    reason = "a place in a picture: far below a pixel is not seen"
+    reason = "the precision loss is far below one pixel"
 )]
-pub(crate) fn single(x: f64) -> f32 {
+pub(crate) fn to_f32(x: f64) -> f32 {
     x as f32
 }
 
@@ -72,9 +72,9 @@ pub(crate) fn single(x: f64) -> f32 {
 mod tests {
     use super::*;
 
-    /// What labels are made of; a missing glyph would be a box.
+    /// A missing glyph would be rendered as a box.
     #[test]
-    fn the_font_has_every_sign_that_labels_use() {
+    fn font_covers_all_label_characters() {
         for letter in "aZ09 éß µΩαλ →×·−±≤≥≈∞ √⌈⌉ ⁰¹²³⁴⁵⁶⁷⁸⁹⁻ ₀₁₂ …–—“”\u{202f}✔✘".chars()
         {
             assert_ne!(FONT.glyph_id(letter).0, 0, "{letter:?}");
@@ -83,7 +83,7 @@ mod tests {
 
     #[test]
     fn widths_are_those_of_dejavu() {
-        // 0 is 1303 of 2048 units wide.
+        // The digit 0 is 1303 of 2048 units wide.
         assert!((width("00", 2048.0) - 2606.0).abs() < 1e-9);
         assert_eq!(
             wrap("one two three", 10.0, width("one two", 10.0)),

@@ -1,14 +1,14 @@
-//! Plots that could go into a paper: SVG and PNG without a font, a library or a clock of the host.
+//! Publication-quality charts as SVG and PNG, independent of the host's fonts, libraries and clock.
 //!
-//! A [`Chart`] is a plain value. It says what is shown; [`Chart::svg`] and [`Chart::png`] find out where, and give the
-//! same bytes on every computer.
+//! A [`Chart`] is plain data that describes the content. [`Chart::svg`] and [`Chart::png`] compute the layout and
+//! produce identical bytes on every machine.
 //!
 //! ```
 //! use viz::{Axis, Chart, Point, Series, Shape, Theme};
 //!
 //! let ns = [4.0, 8.0, 16.0, 32.0];
 //! let measured = ns.iter().map(|n| Point::exact(*n, n * (n - 1.0))).collect();
-//! let chart = Chart::of_series(
+//! let chart = Chart::from_series(
 //!     "Messages of one multicast",
 //!     Axis::log("nodes").with_ticks(ns.to_vec()),
 //!     Axis::log("messages"),
@@ -18,7 +18,7 @@
 //! assert!(chart.png(Theme::Dark, 1).starts_with(b"\x89PNG"));
 //! ```
 
-// The charts of the gallery, which unit tests draw too, name this crate as everybody does.
+// Unit tests also draw the gallery's charts, which refer to this crate as `viz`.
 #[cfg(test)]
 extern crate self as viz;
 
@@ -27,7 +27,7 @@ mod chart;
 mod draw;
 mod font;
 pub mod lanes;
-mod maths;
+mod math;
 mod number;
 mod png;
 pub mod report;
@@ -38,6 +38,6 @@ mod table;
 mod theme;
 pub mod view;
 
-pub use chart::{Axis, Body, Chart, Curve, Heat, Point, Scale, Series, Shade, Shape, Unit};
+pub use chart::{Axis, Body, Chart, Curve, HeatMap, Point, Scale, Series, Shade, Shape, Unit};
 pub use table::Table;
 pub use theme::Theme;

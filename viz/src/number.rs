@@ -1,23 +1,23 @@
-//! Numbers as labels: one style for all numbers of an axis.
+//! Number formatting for axis labels.
 
 use crate::chart::Unit;
-use crate::maths::{decade, ten_to};
+use crate::math::{decade, pow10};
 
-/// How all the numbers of an axis are written.
+/// The format shared by all numbers on an axis.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Style {
-    /// What a value is divided by before it is written.
+pub(crate) struct NumberFormat {
+    /// The divisor applied before formatting.
     divisor: f64,
-    /// What follows each number: `k`, `M`, `%` or nothing.
+    /// The suffix of each number: `k`, `M`, `G`, `%` or empty.
     suffix: &'static str,
     /// The unit in the title of the axis; empty if there is none.
     pub(crate) unit: String,
 }
 
-impl Style {
-    /// The style for an axis whose largest value is `largest`.
-    pub(crate) fn of(unit: &Unit, largest: f64) -> Style {
-        let plain = |divisor, unit: &str| Style {
+impl NumberFormat {
+    /// Returns the format for an axis whose largest value is `largest`.
+    pub(crate) fn of(unit: &Unit, largest: f64) -> NumberFormat {
+        let plain = |divisor, unit: &str| NumberFormat {
             divisor,
             suffix: "",
             unit: unit.to_owned(),
@@ -35,7 +35,7 @@ impl Style {
                 x if x >= 2e3 => plain(1e3, "kB"),
                 _ => plain(1.0, "B"),
             },
-            Unit::Share => Style {
+            Unit::Fraction => NumberFormat {
                 divisor: 0.01,
                 suffix: "\u{202f}%",
                 unit: String::new(),
@@ -51,7 +51,7 @@ impl Style {
                     x if x >= 1e4 => (1e3, "k"),
                     _ => (1.0, ""),
                 };
-                Style {
+                NumberFormat {
                     suffix,
                     ..plain(divisor, unit)
                 }
@@ -59,15 +59,15 @@ impl Style {
         }
     }
 
-    /// The style for values that were chosen, such as numbers of nodes: in full, never in thousands.
-    pub(crate) fn exact(unit: &Unit, largest: f64) -> Style {
+    /// Returns the format for parameter values, such as node counts, which are never abbreviated.
+    pub(crate) fn exact(unit: &Unit, largest: f64) -> NumberFormat {
         match unit {
-            Unit::None | Unit::Named(_) => Style::of(unit, 0.0),
-            _ => Style::of(unit, largest),
+            Unit::None | Unit::Named(_) => NumberFormat::of(unit, 0.0),
+            _ => NumberFormat::of(unit, largest),
         }
     }
 
-    pub(crate) fn is_share(&self) -> bool {
+    pub(crate) fn is_percentage(&self) -> bool {
         self.divisor == 0.01
     }
 
@@ -75,19 +75,19 @@ impl Style {
         !self.suffix.is_empty()
     }
 
-    /// Numbers in full, for an axis that is labelled in powers of ten.
+    /// Disables abbreviation, for an axis labeled with powers of ten.
     pub(crate) fn drop_suffix(&mut self) {
         if self.has_suffix() {
             (self.divisor, self.suffix) = (1.0, "");
         }
     }
 
-    /// A value in the unit of the axis.
+    /// Converts a value to the display unit.
     pub(crate) fn scaled(&self, value: f64) -> f64 {
         value / self.divisor
     }
 
-    /// A tick of a linear axis with such steps.
+    /// Formats a tick label for a linear axis with the given tick spacing.
     pub(crate) fn step(&self, value: f64, step: f64) -> String {
         let places = usize::try_from(-decade(self.scaled(step) * 1.000_001)).unwrap_or(0);
         let text = format!("{:.places$}", self.scaled(value));
@@ -98,7 +98,7 @@ impl Style {
         format!("{text}{}", self.suffix)
     }
 
-    /// A value as it is, to `digits` significant digits.
+    /// Formats a value with `digits` significant digits.
     pub(crate) fn value(&self, value: f64, digits: i32) -> String {
         if value == 0.0 {
             return "0".to_owned();
@@ -106,7 +106,7 @@ impl Style {
         format!("{}{}", significant(self.scaled(value), digits), self.suffix)
     }
 
-    /// The words of an axis: what is measured and in which unit.
+    /// Returns the axis title, including the unit.
     pub(crate) fn title(&self, label: &str) -> String {
         match (label, self.unit.as_str()) {
             (label, "") => label.to_owned(),
@@ -116,7 +116,7 @@ impl Style {
     }
 }
 
-/// A power of ten: 1, 10, 10², 10³, ….
+/// Formats a power of ten: 1, 10, 10², 10³ and so on.
 pub(crate) fn power(exponent: i32) -> String {
     match exponent {
         0 => "1".to_owned(),
@@ -125,7 +125,7 @@ pub(crate) fn power(exponent: i32) -> String {
     }
 }
 
-/// Digits and a minus sign, raised.
+/// Converts digits and minus signs to superscript.
 pub(crate) fn superscript(digits: &str) -> String {
     let raise = |letter| match letter {
         '0' => '⁰',
@@ -139,14 +139,14 @@ pub(crate) fn superscript(digits: &str) -> String {
         '8' => '⁸',
         '9' => '⁹',
         '-' | '−' => '⁻',
-        // There is no raised point in the font: the dot in the middle of the line is the nearest.
+        // The font has no superscript period, so use a middle dot.
         '.' => '·',
         other => other,
     };
     digits.chars().map(raise).collect()
 }
 
-/// So many significant digits, without zeros at the end, in groups of three from 10 000.
+/// Formats a value with `digits` significant digits and no trailing zeros. Digits are grouped from 10,000 up.
 pub(crate) fn significant(value: f64, digits: i32) -> String {
     if value == 0.0 || !value.is_finite() {
         return format!("{value}").replace("inf", "∞");
@@ -154,7 +154,7 @@ pub(crate) fn significant(value: f64, digits: i32) -> String {
     let places = usize::try_from(digits - 1 - decade(value.abs())).unwrap_or(0);
     if places > 9 {
         let exponent = decade(value.abs());
-        let mantissa = significant(value / ten_to(exponent), digits);
+        let mantissa = significant(value / pow10(exponent), digits);
         return format!("{mantissa}·{}", power(exponent));
     }
     let mut text = format!("{value:.places$}");
@@ -164,7 +164,7 @@ pub(crate) fn significant(value: f64, digits: i32) -> String {
     minus(&grouped(&text))
 }
 
-/// Groups of three digits before the point, if there are more than four, with narrow spaces.
+/// Separates thousands with narrow spaces if the integer part has more than four digits.
 fn grouped(text: &str) -> String {
     let (sign, digits) = match text.strip_prefix('-') {
         Some(digits) => ("-", digits),
@@ -184,8 +184,8 @@ fn grouped(text: &str) -> String {
     out + &digits[whole.len()..]
 }
 
-/// Two decimals: exponents.
-pub(crate) fn two_places(value: f64) -> String {
+/// Formats a value, such as an exponent, with two decimals.
+pub(crate) fn two_decimals(value: f64) -> String {
     let text = format!("{value:.2}");
     minus(if text == "-0.00" { "0.00" } else { &text })
 }
@@ -199,17 +199,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_numbers_of_an_axis_are_written_alike() {
-        let style = Style::of(&Unit::None, 20_000.0);
+    fn axis_labels_share_one_format() {
+        let style = NumberFormat::of(&Unit::None, 20_000.0);
         let all = [0.0, 5e3, 1e4, 2e4].map(|x| style.step(x, 5e3));
         assert_eq!(all, ["0", "5k", "10k", "20k"]);
-        let small = Style::of(&Unit::None, 1.0);
+        let small = NumberFormat::of(&Unit::None, 1.0);
         assert_eq!(
             [0.0, 0.2, 1.0].map(|x| small.step(x, 0.2)),
             ["0.0", "0.2", "1.0"]
         );
-        assert_eq!(Style::of(&Unit::Share, 1.0).step(0.2, 0.2), "20\u{202f}%");
-        let time = Style::of(&Unit::Nanoseconds, 7.3e6);
+        assert_eq!(
+            NumberFormat::of(&Unit::Fraction, 1.0).step(0.2, 0.2),
+            "20\u{202f}%"
+        );
+        let time = NumberFormat::of(&Unit::Nanoseconds, 7.3e6);
         assert_eq!(
             (time.step(2e6, 2e6).as_str(), time.unit.as_str()),
             ("2", "ms")
@@ -218,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_have_the_digits_they_need() {
+    fn formats_significant_digits() {
         let all =
             [1234.0, 12_345.0, 0.123_456, 3971.04, 1.0, -2.5, 1e-12].map(|x| significant(x, 4));
         let expected = [

@@ -1,4 +1,4 @@
-//! A chart as PNG: areas are filled by the part of each pixel that they cover, with no help from the host.
+//! Renders charts as PNG with an anti-aliasing rasterizer that does not depend on the host.
 
 use ab_glyph_rasterizer::{Rasterizer, point};
 use plotters::style::text_anchor::HPos;
@@ -6,15 +6,15 @@ use plotters::style::text_anchor::HPos;
 use crate::backend::{Coord, Dash, Painter};
 use crate::chart::Chart;
 use crate::draw;
-use crate::font::{self, single};
-use crate::theme::{Ink, Rgb, Theme};
+use crate::font::{self, to_f32};
+use crate::theme::{ColorRole, Rgb, Theme};
 
-/// The bytes of a file with `scale` pixels for each of the chart, at least one.
-pub(crate) fn file(chart: &Chart, theme: Theme, scale: u32) -> Vec<u8> {
+/// Renders a chart as a PNG file. `scale` is clamped to between 1 and 8.
+pub(crate) fn render_chart(chart: &Chart, theme: Theme, scale: u32) -> Vec<u8> {
     drawn(theme, scale, |canvas| draw::draw(chart, canvas))
 }
 
-/// The same of whatever is drawn.
+/// Renders the output of `draw` as a PNG file.
 pub(crate) fn drawn(theme: Theme, scale: u32, draw: impl FnOnce(&mut Canvas)) -> Vec<u8> {
     let scale = scale.clamp(1, 8);
     let mut canvas = Canvas {
@@ -28,7 +28,7 @@ pub(crate) fn drawn(theme: Theme, scale: u32, draw: impl FnOnce(&mut Canvas)) ->
     canvas.encode(scale)
 }
 
-/// Paints a file in PNG.
+/// A painter that rasterizes to an RGB buffer.
 pub(crate) struct Canvas {
     width: u32,
     height: u32,
@@ -39,27 +39,30 @@ pub(crate) struct Canvas {
 
 impl Painter for Canvas {
     fn begin(&mut self, (width, height): Coord) {
-        (self.width, self.height) = (whole(width * self.scale), whole(height * self.scale));
+        (self.width, self.height) = (
+            ceil_to_u32(width * self.scale),
+            ceil_to_u32(height * self.scale),
+        );
         self.pixels = vec![0; self.width as usize * self.height as usize * 3];
     }
 
-    fn line(&mut self, places: &[Coord], ink: Ink, width: f64, dash: Dash) {
-        let outlines: Vec<Vec<Coord>> = dashes(places, dash)
+    fn line(&mut self, points: &[Coord], role: ColorRole, width: f64, dash: Dash) {
+        let outlines: Vec<Vec<Coord>> = dashes(points, dash)
             .iter()
             .flat_map(|stroke| outlines(stroke, width / 2.0))
             .collect();
-        self.fill(&outlines, ink, 1.0);
+        self.fill(&outlines, role, 1.0);
     }
 
-    fn area(&mut self, corners: &[Coord], ink: Ink, opacity: f64) {
-        self.fill(&[corners.to_vec()], ink, opacity);
+    fn polygon(&mut self, corners: &[Coord], role: ColorRole, opacity: f64) {
+        self.fill(&[corners.to_vec()], role, opacity);
     }
 
-    fn disc(&mut self, centre: Coord, radius: f64, ink: Ink) {
-        self.fill(&[circle(centre, radius)], ink, 1.0);
+    fn circle(&mut self, center: Coord, radius: f64, role: ColorRole) {
+        self.fill(&[circle(center, radius)], role, 1.0);
     }
 
-    fn text(&mut self, at: Coord, anchor: HPos, size: f64, ink: Ink, text: &str) {
+    fn text(&mut self, at: Coord, anchor: HPos, size: f64, role: ColorRole, text: &str) {
         let before = match anchor {
             HPos::Left => 0.0,
             HPos::Center => font::width(text, size) / 2.0,
@@ -73,15 +76,15 @@ impl Painter for Canvas {
                     f64::from(corner.x) + f64::from(x),
                     f64::from(corner.y) + f64::from(y),
                 );
-                self.blend(x, y, ink, f64::from(share).min(1.0));
+                self.blend(x, y, role, f64::from(share).min(1.0));
             });
         }
     }
 }
 
 impl Canvas {
-    /// Fills what any of the outlines surrounds; all of them turn the same way, or there is one.
-    fn fill(&mut self, outlines: &[Vec<Coord>], ink: Ink, opacity: f64) {
+    /// Fills the union of the outlines, which must all have the same winding direction.
+    fn fill(&mut self, outlines: &[Vec<Coord>], role: ColorRole, opacity: f64) {
         let (mut left, mut top) = (f64::INFINITY, f64::INFINITY);
         let (mut right, mut bottom) = (f64::NEG_INFINITY, f64::NEG_INFINITY);
         for (x, y) in outlines.iter().flatten() {
@@ -92,10 +95,10 @@ impl Canvas {
             return;
         }
         let (left, top) = ((left * self.scale).floor(), (top * self.scale).floor());
-        let width = whole(right * self.scale - left) + 2;
-        let height = whole(bottom * self.scale - top) + 2;
+        let width = ceil_to_u32(right * self.scale - left) + 2;
+        let height = ceil_to_u32(bottom * self.scale - top) + 2;
         let mut cover = Rasterizer::new(width as usize, height as usize);
-        let at = |(x, y): Coord| point(single(x * self.scale - left), single(y * self.scale - top));
+        let at = |(x, y): Coord| point(to_f32(x * self.scale - left), to_f32(y * self.scale - top));
         for outline in outlines {
             let next = outline.iter().cycle().skip(1);
             for (from, to) in outline.iter().zip(next) {
@@ -104,26 +107,26 @@ impl Canvas {
         }
         cover.for_each_pixel_2d(|x, y, share| {
             let share = f64::from(share).min(1.0) * opacity;
-            self.blend(left + f64::from(x), top + f64::from(y), ink, share);
+            self.blend(left + f64::from(x), top + f64::from(y), role, share);
         });
     }
 
-    fn blend(&mut self, x: f64, y: f64, ink: Ink, share: f64) {
+    fn blend(&mut self, x: f64, y: f64, role: ColorRole, share: f64) {
         if share <= 0.0 || x < 0.0 || y < 0.0 {
             return;
         }
-        let (x, y) = (whole(x), whole(y));
+        let (x, y) = (ceil_to_u32(x), ceil_to_u32(y));
         if x >= self.width || y >= self.height {
             return;
         }
         let start = (y as usize * self.width as usize + x as usize) * 3;
-        let Rgb(red, green, blue) = self.theme.colour(ink);
+        let Rgb(red, green, blue) = self.theme.color(role);
         for (old, new) in self.pixels[start..start + 3]
             .iter_mut()
             .zip([red, green, blue])
         {
             let mixed = f64::from(*old) + (f64::from(new) - f64::from(*old)) * share;
-            *old = u8::try_from(whole(mixed.round())).unwrap_or(u8::MAX);
+            *old = u8::try_from(ceil_to_u32(mixed.round())).unwrap_or(u8::MAX);
         }
     }
 
@@ -133,36 +136,38 @@ impl Canvas {
         encoder.set_color(png::ColorType::Rgb);
         encoder.set_depth(png::BitDepth::Eight);
         encoder.set_compression(png::Compression::Balanced);
-        // 96 pixels an inch is what a pixel of SVG means: both files are printed equally large.
-        let pixels_a_metre = 3780 * scale;
+        // Use 96 DPI, as SVG does, so that both formats print at the same size.
+        let pixels_per_meter = 3780 * scale;
         encoder.set_pixel_dims(Some(png::PixelDimensions {
-            xppu: pixels_a_metre,
-            yppu: pixels_a_metre,
+            xppu: pixels_per_meter,
+            yppu: pixels_per_meter,
             unit: png::Unit::Meter,
         }));
         encoder
             .add_text_chunk("Software".to_owned(), "Stormglass".to_owned())
-            .expect("it is plain text");
-        let mut writer = encoder.write_header().expect("a buffer takes everything");
+            .expect("the text chunk is ASCII");
+        let mut writer = encoder
+            .write_header()
+            .expect("writing to a Vec cannot fail");
         writer
             .write_image_data(&self.pixels)
-            .expect("there are three bytes a pixel");
-        writer.finish().expect("a buffer takes everything");
+            .expect("the buffer has three bytes per pixel");
+        writer.finish().expect("writing to a Vec cannot fail");
         bytes
     }
 }
 
-/// The strokes of a line with gaps.
-fn dashes(places: &[Coord], dash: &[f64]) -> Vec<Vec<Coord>> {
+/// Splits a polyline into dashes.
+fn dashes(points: &[Coord], dash: &[f64]) -> Vec<Vec<Coord>> {
     if dash.is_empty() {
-        return vec![places.to_vec()];
+        return vec![points.to_vec()];
     }
     let mut strokes = Vec::new();
     let mut lengths = dash.iter().copied().cycle();
     let mut rest = lengths.next().unwrap_or(1.0);
     let mut drawn = true;
-    let mut stroke = vec![places[0]];
-    for pair in places.windows(2) {
+    let mut stroke = vec![points[0]];
+    for pair in points.windows(2) {
         let ((x, y), (to_x, to_y)) = (pair[0], pair[1]);
         let length = ((to_x - x) * (to_x - x) + (to_y - y) * (to_y - y)).sqrt();
         let mut done = 0.0;
@@ -187,7 +192,7 @@ fn dashes(places: &[Coord], dash: &[f64]) -> Vec<Vec<Coord>> {
     strokes
 }
 
-/// A stroke as areas: a rectangle for each piece and a disc for each joint.
+/// Converts a stroke to polygons: a rectangle per segment and a circle per joint.
 fn outlines(stroke: &[Coord], half: f64) -> Vec<Vec<Coord>> {
     let mut areas = Vec::new();
     for pair in stroke.windows(2) {
@@ -208,9 +213,9 @@ fn outlines(stroke: &[Coord], half: f64) -> Vec<Vec<Coord>> {
     areas
 }
 
-/// A circle as a polygon, turning the same way as [`outlines`]: 32 corners, made by halving a right angle three times.
+/// Approximates a circle by a 32-gon with the same winding direction as [`outlines`].
 fn circle((x, y): Coord, radius: f64) -> Vec<Coord> {
-    // cos and sin of 11.25°, without the host's functions.
+    // Compute the cosine and sine of 11.25° by halving a right angle three times, avoiding the host's math library.
     let half = |cosine: f64| f64::midpoint(1.0, cosine).sqrt();
     let cosine = half(half(half(0.0)));
     let sine = (1.0 - cosine * cosine).sqrt();
@@ -225,13 +230,13 @@ fn circle((x, y): Coord, radius: f64) -> Vec<Coord> {
         .collect()
 }
 
-/// Rounds up to a whole number of pixels; nothing below zero.
+/// Rounds up to a nonnegative number of pixels.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
-    reason = "pictures have far fewer than 2^32 pixels, and a cast saturates"
+    reason = "images have far fewer than 2^32 pixels, and the cast saturates"
 )]
-fn whole(x: f64) -> u32 {
+fn ceil_to_u32(x: f64) -> u32 {
     x.ceil() as u32
 }
 
@@ -245,9 +250,9 @@ mod tests {
         pairs.map(|((x, y), (u, v))| x * v - u * y).sum()
     }
 
-    /// Areas that turn differently would cancel where they overlap.
+    /// Polygons with opposite winding would cancel where they overlap.
     #[test]
-    fn all_parts_of_a_stroke_turn_the_same_way() {
+    fn stroke_polygons_have_consistent_winding() {
         let around = circle((0.0, 0.0), 1.0);
         for to in &around {
             for part in outlines(&[(0.0, 0.0), *to, (0.0, 3.0)], 0.5) {
@@ -258,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn dashes_run_on_around_corners() {
+    fn dash_pattern_continues_around_corners() {
         let strokes = dashes(&[(0.0, 0.0), (5.0, 0.0), (5.0, 5.0)], &[4.0, 2.0]);
         let expected = [vec![(0.0, 0.0), (4.0, 0.0)], vec![(5.0, 1.0), (5.0, 5.0)]];
         assert_eq!(strokes, expected);

@@ -1,5 +1,5 @@
-//! One page that needs nothing else: charts, their numbers beside them, light or dark as the reader's screen is.
-//! No script, no network, no font.
+//! A self-contained HTML report of charts and their data tables. It follows the reader's light or dark mode and needs
+//! no scripts, network access or font files.
 
 use std::fmt::Write;
 
@@ -8,37 +8,37 @@ use crate::svg::{escape, variables};
 use crate::table::{Table, readable};
 use crate::theme::Theme;
 
-/// A chart with what is to be said of it.
+/// A chart with a caption.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Section {
-    /// What is drawn.
+    /// The chart.
     pub chart: Chart,
-    /// A paragraph under it; may be empty.
-    pub words: String,
+    /// The caption. May be empty.
+    pub caption: String,
 }
 
-/// Runs that one can look at: pages of their own.
+/// A table of links to the trace viewer for a sweep's runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Runs {
+pub struct RunLinks {
     /// The name of the sweep.
     pub title: String,
-    /// What was varied.
-    pub head: Vec<String>,
-    /// A row a point.
-    pub points: Vec<Linked>,
+    /// The names of the varied parameters.
+    pub header: Vec<String>,
+    /// One row per sweep point.
+    pub points: Vec<PointLinks>,
 }
 
-/// A point of a sweep, and where one can see what happened there.
+/// A sweep point with links to its runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Linked {
-    /// Its values.
+pub struct PointLinks {
+    /// The parameter values.
     pub values: Vec<String>,
-    /// Links: their texts, and where they lead from this page.
+    /// Pairs of link text and relative URL.
     pub links: Vec<(String, String)>,
 }
 
-/// Longer tables end here on a page; what follows is in the CSV file.
-const ROWS: usize = 200;
+/// The maximum number of table rows in the report. The CSV file has all rows.
+const MAX_ROWS: usize = 200;
 
 const STYLE: &str = "\
 *{box-sizing:border-box}
@@ -58,9 +58,9 @@ th{position:sticky;top:0;background:var(--paper);color:var(--muted);font-weight:
 .words{text-align:left}
 ";
 
-/// The page as HTML.
+/// Renders the report as HTML.
 #[must_use]
-pub fn page(title: &str, introduction: &str, sections: &[Section], runs: &[Runs]) -> String {
+pub fn page(title: &str, introduction: &str, sections: &[Section], runs: &[RunLinks]) -> String {
     let title = escape(title);
     let (light, dark) = (variables(Theme::Light), variables(Theme::Dark));
     let mut out = format!(
@@ -79,7 +79,7 @@ pub fn page(title: &str, introduction: &str, sections: &[Section], runs: &[Runs]
         .map(linked)
         .collect();
     if !linked.is_empty() && !sections.is_empty() {
-        out.push_str("<p><a href=\"#runs\">Runs that show it</a></p>\n");
+        out.push_str("<p><a href=\"#runs\">Example runs</a></p>\n");
     }
     for section in sections {
         let _ = writeln!(
@@ -87,13 +87,13 @@ pub fn page(title: &str, introduction: &str, sections: &[Section], runs: &[Runs]
             "<section>\n<figure>\n{}",
             section.chart.inline_svg().trim_end()
         );
-        if !section.words.is_empty() {
-            let _ = writeln!(out, "<figcaption>{}</figcaption>", escape(&section.words));
+        if !section.caption.is_empty() {
+            let _ = writeln!(out, "<figcaption>{}</figcaption>", escape(&section.caption));
         }
         let _ = writeln!(
             out,
             "</figure>\n{}</section>",
-            numbers(&section.chart.table())
+            data_table(&section.chart.table())
         );
     }
     if !linked.is_empty() {
@@ -103,15 +103,15 @@ pub fn page(title: &str, introduction: &str, sections: &[Section], runs: &[Runs]
     out
 }
 
-/// Where one sees how it came to the numbers.
+/// Renders the table of links to runs.
 fn linked(
-    Runs {
+    RunLinks {
         title,
-        head,
+        header,
         points,
-    }: &Runs,
+    }: &RunLinks,
 ) -> String {
-    let names = head.iter().map(String::as_str).chain(["runs to look at"]);
+    let names = header.iter().map(String::as_str).chain(["example runs"]);
     let names: String = names
         .map(|name| format!("<th scope=\"col\">{}</th>", escape(name)))
         .collect();
@@ -119,7 +119,7 @@ fn linked(
         "<section>\n<div class=\"numbers\" tabindex=\"0\">\n<table>\n<caption>Runs of {}</caption>\n<thead><tr>{names}</tr></thead>\n<tbody>\n",
         escape(title)
     );
-    for Linked { values, links } in points {
+    for PointLinks { values, links } in points {
         let values: String = values.iter().map(|text| cell(text)).collect();
         let links: Vec<String> = links
             .iter()
@@ -135,21 +135,21 @@ fn linked(
     out + "</tbody>\n</table>\n</div>\n</section>\n"
 }
 
-fn numbers(table: &Table) -> String {
+fn data_table(table: &Table) -> String {
     let mut out = "<div class=\"numbers\" tabindex=\"0\">\n<table>\n".to_owned();
     let head: String = table
-        .head
+        .header
         .iter()
         .map(|name| format!("<th scope=\"col\">{}</th>", escape(name)))
         .collect();
     let _ = writeln!(out, "<thead><tr>{head}</tr></thead>\n<tbody>");
-    for row in table.rows.iter().take(ROWS) {
+    for row in table.rows.iter().take(MAX_ROWS) {
         let cells: String = row.iter().map(|text| cell(text)).collect();
         let _ = writeln!(out, "<tr>{cells}</tr>");
     }
     out.push_str("</tbody>\n</table>\n");
-    if table.rows.len() > ROWS {
-        let _ = writeln!(out, "<p>and {} more rows</p>", table.rows.len() - ROWS);
+    if table.rows.len() > MAX_ROWS {
+        let _ = writeln!(out, "<p>and {} more rows</p>", table.rows.len() - MAX_ROWS);
     }
     out + "</div>\n"
 }

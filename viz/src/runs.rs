@@ -1,32 +1,33 @@
-//! Charts of single runs, from their traces: how far something has spread, and how long deliveries took.
+//! Charts of dissemination and delivery latency, computed from the traces of individual runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sim_core::trace::{Record, Trace, What};
+use sim_core::trace::{Trace, TraceEvent, TraceEventKind};
 
-use crate::chart::{Axis, Chart, Point, Series, Shape, Unit, float};
+use crate::chart::{Axis, Chart, Point, Series, Shape, Unit, to_f64};
 
-/// A run and what the legend calls it.
-pub type Named<'t> = (String, &'t Trace);
+/// A legend label and a trace.
+pub type LabeledTrace<'t> = (String, &'t Trace);
 
-/// How many nodes have delivered something by then: the infection curve of an epidemic. Of a run with several requests, how
-/// many deliveries there were. Time is virtual, or counted in rounds of `round` nanoseconds. `None` if nothing was delivered.
+/// Plots the number of nodes that have delivered over time (the infection curve). If a run has several requests, plots
+/// the number of deliveries instead. The x axis is virtual time, or rounds of `round` nanoseconds. Returns `None` if
+/// nothing was delivered.
 #[must_use]
-pub fn spread(runs: &[Named<'_>], round: Option<u64>) -> Option<Chart> {
+pub fn spread(runs: &[LabeledTrace<'_>], round: Option<u64>) -> Option<Chart> {
     let single = runs.iter().all(|(_, trace)| requests(trace).count() <= 1);
     let unit = |at: u64| {
-        let at = float(usize::try_from(at).unwrap_or(usize::MAX));
+        let at = to_f64(usize::try_from(at).unwrap_or(usize::MAX));
         round.map_or(at, |round| {
-            (at / float(usize::try_from(round.max(1)).unwrap_or(1))).floor()
+            (at / to_f64(usize::try_from(round.max(1)).unwrap_or(1))).floor()
         })
     };
-    let curve = |(name, trace): &Named<'_>| {
+    let curve = |(name, trace): &LabeledTrace<'_>| {
         let mut points: Vec<Point> = Vec::new();
         let mut nodes = BTreeSet::new();
         let mut so_far = 0;
         for record in deliveries(trace) {
             so_far += usize::from(nodes.insert(record.node) || !single);
-            let point = Point::exact(unit(record.at.as_nanos()), float(so_far));
+            let point = Point::exact(unit(record.at.as_nanos()), to_f64(so_far));
             match points.last_mut() {
                 Some(last) if last.x == point.x => *last = point,
                 _ => points.push(point),
@@ -45,50 +46,45 @@ pub fn spread(runs: &[Named<'_>], round: Option<u64>) -> Option<Chart> {
         None => Axis::linear("virtual time").with_unit(Unit::Nanoseconds),
     };
     let title = format!("{what} over time");
-    let chart = some(Chart::of_series(&title, time, Axis::linear(what), all))?;
+    let chart = non_empty(Chart::from_series(&title, time, Axis::linear(what), all))?;
     Some(Chart {
-        notes: cut(runs),
+        notes: truncation_notes(runs),
         ..chart
     })
 }
 
-/// How long deliveries at other nodes took, from the request that they go back to, as a distribution function. A run with one
-/// request needs no causes; in others a delivery without a request among its causes (a round of gossip set it off) is left out,
-/// and that is said. `None` if no delivery at another node goes back to a request.
+/// Plots the CDF of the latency from a request to its delivery at other nodes. If a run has several requests,
+/// deliveries are matched to requests by causality. Unmatched deliveries, such as those triggered by a gossip round,
+/// are omitted with a note. Returns `None` if there are no samples.
 #[must_use]
-pub fn latencies(runs: &[Named<'_>]) -> Option<Chart> {
-    let mut notes = cut(runs);
+pub fn latencies(runs: &[LabeledTrace<'_>]) -> Option<Chart> {
+    let mut notes = truncation_notes(runs);
     let mut all = Vec::new();
     for (name, trace) in runs {
-        let (samples, without) = latency(trace);
-        if without > 0 {
+        let (samples, unmatched) = latency(trace);
+        if unmatched > 0 {
             notes.push(format!(
-                "{name}: {without} deliveries have no request among their recorded causes."
+                "{name}: {unmatched} deliveries have no request among their recorded causes."
             ));
         }
-        all.push(Series::distribution(name, &samples));
+        all.push(Series::cdf(name, &samples));
     }
-    let share = Axis::linear("share of the deliveries that took place")
-        .with_unit(Unit::Share)
+    let share = Axis::linear("cumulative fraction of deliveries")
+        .with_unit(Unit::Fraction)
         .with_range(0.0, 1.0);
-    let time = Axis::linear("latency of a delivery at another node").with_unit(Unit::Nanoseconds);
-    let chart = some(Chart::of_series(
-        "How long deliveries take",
-        time,
-        share,
-        all,
-    ))?;
+    let time = Axis::linear("delivery latency at other nodes").with_unit(Unit::Nanoseconds);
+    let chart = non_empty(Chart::from_series("Delivery latency", time, share, all))?;
     Some(Chart { notes, ..chart })
 }
 
-/// What is not in a picture because it was not recorded.
-fn cut(runs: &[Named<'_>]) -> Vec<String> {
+/// Returns a note for each truncated trace.
+fn truncation_notes(runs: &[LabeledTrace<'_>]) -> Vec<String> {
     let cut = runs.iter().filter(|(_, trace)| trace.left_out > 0);
     cut.map(|(name, trace)| format!("{name}: {} more events were not recorded.", trace.left_out))
         .collect()
 }
 
-fn some(chart: Chart) -> Option<Chart> {
+fn non_empty(chart: Chart) -> Option<Chart> {
     let crate::chart::Body::Series(all) = &chart.body else {
         return None;
     };
@@ -96,42 +92,42 @@ fn some(chart: Chart) -> Option<Chart> {
     is_there.then_some(chart)
 }
 
-fn requests(trace: &Trace) -> impl Iterator<Item = &Record> {
+fn requests(trace: &Trace) -> impl Iterator<Item = &TraceEvent> {
     let all = trace.records.iter();
-    all.filter(|record| matches!(record.what, What::Request(..)))
+    all.filter(|record| matches!(record.what, TraceEventKind::Request(..)))
 }
 
-fn deliveries(trace: &Trace) -> impl Iterator<Item = &Record> {
+fn deliveries(trace: &Trace) -> impl Iterator<Item = &TraceEvent> {
     let all = trace.records.iter();
-    all.filter(|record| matches!(record.what, What::Deliver(..)))
+    all.filter(|record| matches!(record.what, TraceEventKind::Deliver(..)))
 }
 
-/// Nanoseconds from request to delivery at other nodes, and how many deliveries have no request.
+/// Returns the request-to-delivery latencies at other nodes in nanoseconds, and the number of unmatched deliveries.
 fn latency(trace: &Trace) -> (Vec<f64>, usize) {
-    let mut asked = requests(trace);
-    // What was not recorded may have held another request.
-    let only = asked
+    let mut all_requests = requests(trace);
+    // A truncated trace may have contained more requests.
+    let only = all_requests
         .next()
-        .filter(|_| asked.next().is_none() && trace.left_out == 0);
-    // The request that each event goes back to; causes are older than their effects.
-    let mut roots: BTreeMap<u64, &Record> = BTreeMap::new();
-    let (mut samples, mut without) = (Vec::new(), 0);
+        .filter(|_| all_requests.next().is_none() && trace.left_out == 0);
+    // Maps each event to its originating request. Causes precede their effects, so one pass suffices.
+    let mut roots: BTreeMap<u64, &TraceEvent> = BTreeMap::new();
+    let (mut samples, mut unmatched) = (Vec::new(), 0);
     for record in &trace.records {
         let root = match record.what {
-            What::Request(..) => Some(record),
+            TraceEventKind::Request(..) => Some(record),
             _ => only.or_else(|| roots.get(&record.cause).copied()),
         };
         if let Some(root) = root {
             roots.insert(record.id, root);
         }
         match (&record.what, root) {
-            (What::Deliver(..), Some(root)) if root.node != record.node => {
+            (TraceEventKind::Deliver(..), Some(root)) if root.node != record.node => {
                 let took = record.at.as_nanos().saturating_sub(root.at.as_nanos());
-                samples.push(float(usize::try_from(took).unwrap_or(usize::MAX)));
+                samples.push(to_f64(usize::try_from(took).unwrap_or(usize::MAX)));
             }
-            (What::Deliver(..), None) => without += 1,
+            (TraceEventKind::Deliver(..), None) => unmatched += 1,
             _ => {}
         }
     }
-    (samples, without)
+    (samples, unmatched)
 }

@@ -1,54 +1,62 @@
-//! A chart as SVG: real strokes, dashes and texts, so that it can be edited for a paper.
+//! Renders charts as SVG with editable paths and text.
 
 use std::fmt::Write;
 
 use plotters::style::text_anchor::HPos;
-use sim_core::kernel::text::is_harmless;
+use sim_core::kernel::text::is_printable;
 
 use crate::backend::{Coord, Dash, Painter};
 use crate::chart::Chart;
 use crate::draw;
-use crate::theme::{Ink, Rgb, SERIES, Theme};
+use crate::theme::{ColorRole, Rgb, SERIES_COLORS, Theme};
 
-/// A file of its own, on its paper.
-pub(crate) fn file(chart: &Chart, theme: Theme) -> String {
-    drawn(&chart.title, theme, |svg| draw::draw(chart, svg))
+/// Renders a chart as a standalone SVG file.
+pub(crate) fn render_chart(chart: &Chart, theme: Theme) -> String {
+    render(&chart.title, theme, |svg| draw::draw(chart, svg))
 }
 
-/// A file of whatever is drawn.
-pub(crate) fn drawn(title: &str, theme: Theme, draw: impl FnOnce(&mut Svg<'_>)) -> String {
-    let paint = |ink| hex(theme.colour(ink));
+/// Renders the output of `draw` as a standalone SVG file.
+pub(crate) fn render(title: &str, theme: Theme, draw: impl FnOnce(&mut Svg<'_>)) -> String {
+    let paint = |role| hex(theme.color(role));
     let namespace = r#" xmlns="http://www.w3.org/2000/svg""#;
     write(title, &paint, namespace, draw)
 }
 
-/// An element of a page, whose colours are variables: `--text`, `--series-0`, ….
+/// Renders an inline SVG element whose colors are CSS variables, such as `--text` and `--series-0`.
 pub(crate) fn inline(chart: &Chart) -> String {
-    let paint = |ink| match name(ink) {
+    let paint = |role| match name(role) {
         Some(name) => format!("var(--{name})"),
-        None => hex(Theme::Light.colour(ink)),
+        None => hex(Theme::Light.color(role)),
     };
     write(&chart.title, &paint, "", |svg| draw::draw(chart, svg))
 }
 
-/// The variables that [`inline`] asks for, as declarations of CSS.
+/// Returns the CSS declarations of the variables that [`inline`] uses.
 pub(crate) fn variables(theme: Theme) -> String {
-    let plain = [Ink::Paper, Ink::Text, Ink::Muted, Ink::Frame, Ink::Grid];
-    let inks = plain.into_iter().chain((0..SERIES).map(Ink::Series));
-    inks.filter_map(|ink| Some(format!("--{}:{};", name(ink)?, hex(theme.colour(ink)))))
+    let plain = [
+        ColorRole::Background,
+        ColorRole::Text,
+        ColorRole::Muted,
+        ColorRole::Frame,
+        ColorRole::Grid,
+    ];
+    let inks = plain
+        .into_iter()
+        .chain((0..SERIES_COLORS).map(ColorRole::Series));
+    inks.filter_map(|role| Some(format!("--{}:{};", name(role)?, hex(theme.color(role)))))
         .collect()
 }
 
-/// What an ink is called whose colour is the theme's.
-fn name(ink: Ink) -> Option<String> {
-    let name = match ink {
-        Ink::Paper => "paper",
-        Ink::Text => "text",
-        Ink::Muted => "muted",
-        Ink::Frame => "frame",
-        Ink::Grid => "grid",
-        Ink::Series(index) => return Some(format!("series-{}", index % SERIES)),
-        Ink::Black | Ink::White | Ink::Amount(_) => return None,
+/// Returns the CSS variable name of a role, or `None` if its color does not depend on the theme.
+fn name(role: ColorRole) -> Option<String> {
+    let name = match role {
+        ColorRole::Background => "paper",
+        ColorRole::Text => "text",
+        ColorRole::Muted => "muted",
+        ColorRole::Frame => "frame",
+        ColorRole::Grid => "grid",
+        ColorRole::Series(index) => return Some(format!("series-{}", index % SERIES_COLORS)),
+        ColorRole::Black | ColorRole::White | ColorRole::Colormap(_) => return None,
     };
     Some(name.to_owned())
 }
@@ -59,7 +67,7 @@ fn hex(Rgb(red, green, blue): Rgb) -> String {
 
 fn write(
     title: &str,
-    paint: &dyn Fn(Ink) -> String,
+    paint: &dyn Fn(ColorRole) -> String,
     namespace: &str,
     draw: impl FnOnce(&mut Svg<'_>),
 ) -> String {
@@ -70,10 +78,10 @@ fn write(
     svg.out + "</svg>\n"
 }
 
-/// Paints a file in SVG.
+/// A painter that writes SVG.
 pub(crate) struct Svg<'a> {
     out: String,
-    paint: &'a dyn Fn(Ink) -> String,
+    paint: &'a dyn Fn(ColorRole) -> String,
 }
 
 impl Painter for Svg<'_> {
@@ -86,7 +94,7 @@ impl Painter for Svg<'_> {
         );
     }
 
-    fn line(&mut self, places: &[Coord], ink: Ink, width: f64, dash: Dash) {
+    fn line(&mut self, points: &[Coord], role: ColorRole, width: f64, dash: Dash) {
         let lengths: Vec<String> = dash.iter().map(|length| number(*length)).collect();
         let dashes = if lengths.is_empty() {
             String::new()
@@ -96,13 +104,13 @@ impl Painter for Svg<'_> {
         let _ = writeln!(
             self.out,
             "<path d=\"{}\" fill=\"none\" stroke=\"{}\" stroke-width=\"{}\" stroke-linejoin=\"round\"{dashes}/>",
-            path(places),
-            (self.paint)(ink),
+            path(points),
+            (self.paint)(role),
             number(width),
         );
     }
 
-    fn area(&mut self, corners: &[Coord], ink: Ink, opacity: f64) {
+    fn polygon(&mut self, corners: &[Coord], role: ColorRole, opacity: f64) {
         let opacity = if opacity < 1.0 {
             format!(" fill-opacity=\"{}\"", number(opacity))
         } else {
@@ -112,22 +120,22 @@ impl Painter for Svg<'_> {
             self.out,
             "<path d=\"{}Z\" fill=\"{}\"{opacity}/>",
             path(corners),
-            (self.paint)(ink)
+            (self.paint)(role)
         );
     }
 
-    fn disc(&mut self, centre: Coord, radius: f64, ink: Ink) {
+    fn circle(&mut self, center: Coord, radius: f64, role: ColorRole) {
         let _ = writeln!(
             self.out,
             "<circle cx=\"{}\" cy=\"{}\" r=\"{}\" fill=\"{}\"/>",
-            tenths(centre.0),
-            tenths(centre.1),
+            tenths(center.0),
+            tenths(center.1),
             number(radius),
-            (self.paint)(ink)
+            (self.paint)(role)
         );
     }
 
-    fn text(&mut self, at: Coord, anchor: HPos, size: f64, ink: Ink, text: &str) {
+    fn text(&mut self, at: Coord, anchor: HPos, size: f64, role: ColorRole, text: &str) {
         let anchor = match anchor {
             HPos::Left => "",
             HPos::Center => " text-anchor=\"middle\"",
@@ -139,15 +147,15 @@ impl Painter for Svg<'_> {
             tenths(at.0),
             tenths(at.1),
             number(size),
-            (self.paint)(ink),
+            (self.paint)(role),
             escape(text)
         );
     }
 }
 
-fn path(places: &[Coord]) -> String {
+fn path(points: &[Coord]) -> String {
     let mut out = String::new();
-    for (index, (x, y)) in places.iter().enumerate() {
+    for (index, (x, y)) in points.iter().enumerate() {
         out.push(if index == 0 { 'M' } else { 'L' });
         out.push_str(&tenths(*x));
         out.push(' ');
@@ -156,19 +164,19 @@ fn path(places: &[Coord]) -> String {
     out
 }
 
-/// A place: a tenth of a pixel is enough, and is not seen that the plots of plotters end a unit early.
+/// Formats a coordinate to 0.1 pixel. This also hides that plotters ends plots one unit early.
 fn tenths(x: f64) -> String {
     number((x * 10.0).round() / 10.0)
 }
 
-/// Two decimals at most: a hundredth of a pixel is not seen.
+/// Formats a number with at most two decimals.
 fn number(x: f64) -> String {
     let text = format!("{x:.2}");
     let text = text.trim_end_matches('0').trim_end_matches('.');
     if text == "-0" { "0" } else { text }.to_owned()
 }
 
-/// A text as XML and HTML have it. Characters that XML forbids become spaces.
+/// Escapes text for XML and HTML. Characters that XML forbids become spaces.
 pub(crate) fn escape(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for letter in text.chars() {
@@ -179,7 +187,7 @@ pub(crate) fn escape(text: &str) -> String {
             '"' => out.push_str("&quot;"),
             '\u{fffe}' | '\u{ffff}' => out.push(' '),
             control if control.is_control() => out.push(' '),
-            other if !is_harmless(other) => out.extend(other.escape_unicode()),
+            other if !is_printable(other) => out.extend(other.escape_unicode()),
             other => out.push(other),
         }
     }
@@ -191,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_file_brought_cannot_leave_its_text() {
+    fn escape_prevents_markup_injection() {
         assert_eq!(
             escape("</text><script>\"&\u{1}\u{202e}"),
             "&lt;/text&gt;&lt;script&gt;&quot;&amp; \\u{202e}"

@@ -1,14 +1,14 @@
-//! The numbers of a chart as a table: what stands beside it in a report, and what `plot` writes as CSV.
+//! A chart's data as a table, for reports and for the CSV output of `plot`.
 
-use crate::chart::{Axis, Body, Chart, Heat, Point, Series, Unit};
+use crate::chart::{Axis, Body, Chart, HeatMap, Point, Series, Unit};
 use crate::number::significant;
 
-/// A head and rows of equal length. Numbers are in the units of the data: nanoseconds, bytes, shares of one.
+/// A header and rows of equal length. Numbers are in base units: nanoseconds, bytes or fractions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Table {
     /// The names of the columns.
-    pub head: Vec<String>,
-    /// The cells, row by row; empty where there is nothing.
+    pub header: Vec<String>,
+    /// The cells, row by row. Missing values are empty strings.
     pub rows: Vec<Vec<String>>,
 }
 
@@ -16,21 +16,21 @@ impl Table {
     pub(crate) fn of(chart: &Chart) -> Table {
         match &chart.body {
             Body::Series(all) => of_series(chart, all),
-            Body::Heat(heat) => of_heat(chart, heat),
+            Body::HeatMap(heat) => of_heat(chart, heat),
         }
     }
 
-    /// The table as CSV, with a line for the head.
+    /// Formats the table as CSV with a header row.
     #[must_use]
     pub fn csv(&self) -> String {
         let mut writer = csv::Writer::from_writer(Vec::new());
-        for row in std::iter::once(&self.head).chain(&self.rows) {
+        for row in std::iter::once(&self.header).chain(&self.rows) {
             writer
                 .write_record(row)
-                .expect("all rows are equally long, and memory takes everything");
+                .expect("rows have equal length, and writing to a Vec cannot fail");
         }
-        let bytes = writer.into_inner().expect("memory takes everything");
-        String::from_utf8(bytes).expect("made of texts")
+        let bytes = writer.into_inner().expect("writing to a Vec cannot fail");
+        String::from_utf8(bytes).expect("all cells are valid UTF-8")
     }
 }
 
@@ -40,16 +40,16 @@ fn of_series(chart: &Chart, all: &[Series]) -> Table {
         .any(|series| series.points.iter().any(Point::has_interval));
     let theory = all.iter().any(|series| series.theory.is_some());
     let named = all.iter().any(|series| !series.name.is_empty());
-    let mut head = Vec::new();
+    let mut header = Vec::new();
     if named {
-        head.push("series".to_owned());
+        header.push("series".to_owned());
     }
-    head.extend([title(&chart.x), title(&chart.y)]);
+    header.extend([title(&chart.x), title(&chart.y)]);
     if intervals {
-        head.extend(["low".to_owned(), "high".to_owned()]);
+        header.extend(["low".to_owned(), "high".to_owned()]);
     }
     if theory {
-        head.push("theory".to_owned());
+        header.push("theory".to_owned());
     }
     let mut rows = Vec::new();
     for series in all {
@@ -70,11 +70,11 @@ fn of_series(chart: &Chart, all: &[Series]) -> Table {
             rows.push(row);
         }
     }
-    Table { head, rows }
+    Table { header, rows }
 }
 
-fn of_heat(chart: &Chart, heat: &Heat) -> Table {
-    let head = vec![title(&chart.x), title(&chart.y), title(&heat.value)];
+fn of_heat(chart: &Chart, heat: &HeatMap) -> Table {
+    let header = vec![title(&chart.x), title(&chart.y), title(&heat.value)];
     let mut rows = Vec::new();
     for (row, values) in heat.rows.iter().zip(&heat.values) {
         for (column, value) in heat.columns.iter().zip(values) {
@@ -85,27 +85,27 @@ fn of_heat(chart: &Chart, heat: &Heat) -> Table {
             ]);
         }
     }
-    Table { head, rows }
+    Table { header, rows }
 }
 
-/// What a column holds, in the unit of the data.
+/// Returns a column header, including the base unit.
 fn title(axis: &Axis) -> String {
     let unit = match &axis.unit {
         Unit::None => return axis.label.clone(),
         Unit::Nanoseconds => "ns",
         Unit::Bytes => "B",
-        Unit::Share => "share of 1",
+        Unit::Fraction => "share of 1",
         Unit::Named(name) => name,
     };
     format!("{} ({unit})", axis.label)
 }
 
-/// A number from which the same float is read again.
+/// Formats a float so that it parses back to the same value.
 fn exact(value: f64) -> String {
     format!("{value}")
 }
 
-/// A cell as people read it: six significant digits, groups of three.
+/// Formats a numeric cell with six significant digits and digit grouping.
 pub(crate) fn readable(cell: &str) -> Option<String> {
     cell.parse::<f64>().ok().map(|value| significant(value, 6))
 }

@@ -1,63 +1,63 @@
-//! Colours: Okabe–Ito for series (Okabe and Ito 2008), cividis for amounts (Nuñez et al. 2018). People who see fewer
-//! colours tell both apart, and each series has a marker and a dash of its own besides.
+//! Color palettes: Okabe–Ito for series (Okabe and Ito 2008) and cividis for continuous values (Nuñez et al. 2018).
+//! Both are colorblind-safe. Each series also has its own marker and dash pattern.
 
 use plotters::style::Color;
 use plotters_backend::BackendColor;
 
-/// On what the picture is drawn.
+/// The color theme of a chart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum Theme {
-    /// Dark on white: print.
+    /// Dark on white, suitable for print.
     #[default]
     Light,
     /// Light on nearly black.
     Dark,
 }
 
-/// What a colour is for. The theme says which it is.
+/// The purpose of a color. The theme maps each role to an RGB value.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Ink {
-    /// What lies under everything.
-    Paper,
+pub(crate) enum ColorRole {
+    /// The background.
+    Background,
     /// Titles and labels.
     Text,
-    /// What is said less loudly: numbers at ticks, notes.
+    /// Secondary text, such as tick labels and notes.
     Muted,
     /// The frame of the plot and its ticks.
     Frame,
-    /// Lines that help the eye.
+    /// Grid lines.
     Grid,
     /// The series with this index.
     Series(usize),
-    /// What can be read on any amount that is light.
+    /// Text on light heat map cells.
     Black,
-    /// What can be read on any amount that is dark.
+    /// Text on dark heat map cells.
     White,
-    /// The colour of an amount, of 255 at most; it is the same in both themes.
-    Amount(u8),
+    /// A position on the colormap, from 0 to 255. Identical in both themes.
+    Colormap(u8),
 }
 
-/// Inks that are there once.
-const SINGLE: [Ink; 7] = [
-    Ink::Paper,
-    Ink::Text,
-    Ink::Muted,
-    Ink::Frame,
-    Ink::Grid,
-    Ink::Black,
-    Ink::White,
+/// The roles that have no parameter.
+const FIXED_ROLES: [ColorRole; 7] = [
+    ColorRole::Background,
+    ColorRole::Text,
+    ColorRole::Muted,
+    ColorRole::Frame,
+    ColorRole::Grid,
+    ColorRole::Black,
+    ColorRole::White,
 ];
 
-/// Through plotters goes the name of an ink, in two of the three bytes of a colour: [`Ink::of`] reads it again. The
-/// page of a report has no colours when it is written.
-impl Color for Ink {
+/// Encodes the role in two of the three RGB bytes, so that it passes through plotters. [`ColorRole::decode`] decodes it. HTML
+/// reports need roles because their colors are only chosen when the page is displayed.
+impl Color for ColorRole {
     fn to_backend_color(&self) -> BackendColor {
         let low = |index: usize| u8::try_from(index).unwrap_or_default();
         let (kind, which) = match self {
-            Ink::Series(index) => (1, low(index % SERIES)),
-            Ink::Amount(amount) => (2, *amount),
+            ColorRole::Series(index) => (1, low(index % SERIES_COLORS)),
+            ColorRole::Colormap(amount) => (2, *amount),
             single => {
-                let index = SINGLE.iter().position(|ink| ink == single);
+                let index = FIXED_ROLES.iter().position(|role| role == single);
                 (0, low(index.unwrap_or_default()))
             }
         };
@@ -68,38 +68,42 @@ impl Color for Ink {
     }
 }
 
-impl Ink {
-    /// The ink that plotters brings; `None` if it cannot be seen.
-    pub(crate) fn of(colour: BackendColor) -> Option<Ink> {
-        let (kind, which, _) = colour.rgb;
+impl ColorRole {
+    /// Decodes a role from a plotters color. Returns `None` if the color is transparent.
+    pub(crate) fn decode(color: BackendColor) -> Option<ColorRole> {
+        let (kind, which, _) = color.rgb;
         match kind {
-            _ if colour.alpha <= 0.0 => None,
-            0 => SINGLE.get(usize::from(which)).copied(),
-            1 => Some(Ink::Series(usize::from(which))),
-            _ => Some(Ink::Amount(which)),
+            _ if color.alpha <= 0.0 => None,
+            0 => FIXED_ROLES.get(usize::from(which)).copied(),
+            1 => Some(ColorRole::Series(usize::from(which))),
+            _ => Some(ColorRole::Colormap(which)),
         }
     }
 
-    /// The ink of an amount between 0 and 1.
-    pub(crate) fn amount(share: f64) -> Ink {
+    /// Returns the colormap entry for a value between 0 and 1.
+    pub(crate) fn colormap(share: f64) -> ColorRole {
         #[expect(
             clippy::cast_possible_truncation,
             clippy::cast_sign_loss,
             reason = "a cast saturates"
         )]
         let amount = (share * 255.0).round() as u8;
-        Ink::Amount(amount)
+        ColorRole::Colormap(amount)
     }
 
-    /// Black or white, whichever is easier to read on an ink (by WCAG's contrast, about).
-    pub(crate) fn readable_on(self) -> Ink {
-        let Rgb(red, green, blue) = Theme::Light.colour(self);
+    /// Returns black or white, whichever has more contrast with this color (approximating WCAG).
+    pub(crate) fn contrasting_text(self) -> ColorRole {
+        let Rgb(red, green, blue) = Theme::Light.color(self);
         let square = |byte: u8| {
             let share = f64::from(byte) / 255.0;
             share * share
         };
         let light = 0.2126 * square(red) + 0.7152 * square(green) + 0.0722 * square(blue);
-        if light > 0.18 { Ink::Black } else { Ink::White }
+        if light > 0.18 {
+            ColorRole::Black
+        } else {
+            ColorRole::White
+        }
     }
 }
 
@@ -107,10 +111,10 @@ impl Ink {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Rgb(pub(crate) u8, pub(crate) u8, pub(crate) u8);
 
-/// The number of colours of series; further ones begin anew, with other markers.
-pub(crate) const SERIES: usize = 7;
+/// The number of series colors. Further series reuse the colors with different markers.
+pub(crate) const SERIES_COLORS: usize = 7;
 
-const LIGHT: [Rgb; SERIES] = [
+const LIGHT: [Rgb; SERIES_COLORS] = [
     Rgb(0x00, 0x72, 0xb2), // blue
     Rgb(0xd5, 0x5e, 0x00), // vermilion
     Rgb(0x00, 0x9e, 0x73), // bluish green
@@ -120,8 +124,8 @@ const LIGHT: [Rgb; SERIES] = [
     Rgb(0x00, 0x00, 0x00), // black
 ];
 
-/// The lighter colours come first, and yellow, which is not seen on white, is among them.
-const DARK: [Rgb; SERIES] = [
+/// The dark palette. Lighter colors come first, and it includes yellow, which is illegible on white.
+const DARK: [Rgb; SERIES_COLORS] = [
     Rgb(0x56, 0xb4, 0xe9), // sky blue
     Rgb(0xe6, 0x9f, 0x00), // orange
     Rgb(0x00, 0x9e, 0x73), // bluish green
@@ -131,7 +135,7 @@ const DARK: [Rgb; SERIES] = [
     Rgb(0xff, 0xff, 0xff), // white
 ];
 
-/// Every sixteenth colour of cividis, from the least to the most.
+/// Every 16th color of cividis, from low to high.
 const CIVIDIS: [Rgb; 17] = [
     Rgb(0, 34, 78),
     Rgb(0, 45, 103),
@@ -153,30 +157,32 @@ const CIVIDIS: [Rgb; 17] = [
 ];
 
 impl Theme {
-    pub(crate) fn colour(self, ink: Ink) -> Rgb {
+    pub(crate) fn color(self, role: ColorRole) -> Rgb {
         let of = |light, dark| match self {
             Theme::Light => light,
             Theme::Dark => dark,
         };
-        match ink {
-            Ink::Paper => of(Rgb(0xff, 0xff, 0xff), Rgb(0x16, 0x19, 0x1d)),
-            Ink::Text => of(Rgb(0x1a, 0x1a, 0x1a), Rgb(0xec, 0xec, 0xec)),
-            Ink::Muted => of(Rgb(0x55, 0x5b, 0x61), Rgb(0xa9, 0xb1, 0xb8)),
-            Ink::Frame => of(Rgb(0x6b, 0x72, 0x78), Rgb(0x8a, 0x92, 0x99)),
-            Ink::Grid => of(Rgb(0xe6, 0xe8, 0xea), Rgb(0x2d, 0x33, 0x39)),
-            Ink::Series(index) => of(LIGHT[index % SERIES], DARK[index % SERIES]),
-            Ink::Black => Rgb(0, 0, 0),
-            Ink::White => Rgb(0xff, 0xff, 0xff),
-            Ink::Amount(amount) => cividis(amount),
+        match role {
+            ColorRole::Background => of(Rgb(0xff, 0xff, 0xff), Rgb(0x16, 0x19, 0x1d)),
+            ColorRole::Text => of(Rgb(0x1a, 0x1a, 0x1a), Rgb(0xec, 0xec, 0xec)),
+            ColorRole::Muted => of(Rgb(0x55, 0x5b, 0x61), Rgb(0xa9, 0xb1, 0xb8)),
+            ColorRole::Frame => of(Rgb(0x6b, 0x72, 0x78), Rgb(0x8a, 0x92, 0x99)),
+            ColorRole::Grid => of(Rgb(0xe6, 0xe8, 0xea), Rgb(0x2d, 0x33, 0x39)),
+            ColorRole::Series(index) => {
+                of(LIGHT[index % SERIES_COLORS], DARK[index % SERIES_COLORS])
+            }
+            ColorRole::Black => Rgb(0, 0, 0),
+            ColorRole::White => Rgb(0xff, 0xff, 0xff),
+            ColorRole::Colormap(amount) => cividis(amount),
         }
     }
 }
 
-/// The colour of an amount.
+/// Interpolates the cividis colormap.
 fn cividis(amount: u8) -> Rgb {
-    let place = u16::from(amount) * 16;
-    let before = (place / 255).min(15);
-    let (index, rest) = (usize::from(before), place - before * 255);
+    let position = u16::from(amount) * 16;
+    let before = (position / 255).min(15);
+    let (index, rest) = (usize::from(before), position - before * 255);
     let mix = |from: u8, to: u8| {
         let mixed = (u16::from(from) * (255 - rest) + u16::from(to) * rest + 127) / 255;
         u8::try_from(mixed).unwrap_or(u8::MAX)
@@ -190,7 +196,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn more_is_lighter() {
+    fn colormap_luminance_is_monotonic() {
         let light = |Rgb(r, g, b): Rgb| u32::from(r) * 2 + u32::from(g) * 7 + u32::from(b);
         for amount in 0..255 {
             assert!(
@@ -201,21 +207,30 @@ mod tests {
     }
 
     #[test]
-    fn inks_come_back_from_plotters() {
-        let others = [Ink::Series(3), Ink::amount(0.0), Ink::amount(1.0)];
-        for ink in SINGLE.into_iter().chain(others) {
-            assert_eq!(Ink::of(ink.to_backend_color()), Some(ink));
+    fn color_roles_round_trip_through_plotters() {
+        let others = [
+            ColorRole::Series(3),
+            ColorRole::colormap(0.0),
+            ColorRole::colormap(1.0),
+        ];
+        for role in FIXED_ROLES.into_iter().chain(others) {
+            assert_eq!(ColorRole::decode(role.to_backend_color()), Some(role));
         }
-        assert_eq!(Ink::of(Ink::Text.mix(0.0).to_backend_color()), None);
+        assert_eq!(
+            ColorRole::decode(ColorRole::Text.mix(0.0).to_backend_color()),
+            None
+        );
     }
 
     #[test]
-    fn no_two_series_share_a_colour() {
+    fn series_colors_are_distinct() {
         for theme in [Theme::Light, Theme::Dark] {
-            let all: Vec<Rgb> = (0..SERIES).map(|i| theme.colour(Ink::Series(i))).collect();
-            for (index, colour) in all.iter().enumerate() {
-                assert!(!all[..index].contains(colour));
-                assert_ne!(*colour, theme.colour(Ink::Paper));
+            let all: Vec<Rgb> = (0..SERIES_COLORS)
+                .map(|i| theme.color(ColorRole::Series(i)))
+                .collect();
+            for (index, color) in all.iter().enumerate() {
+                assert!(!all[..index].contains(color));
+                assert_ne!(*color, theme.color(ColorRole::Background));
             }
         }
     }

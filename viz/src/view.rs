@@ -1,8 +1,8 @@
-//! The page of a run: what happened, as a diagram that one can ask, in one HTML file that needs nothing else.
+//! The trace viewer: an interactive diagram of a run in a self-contained HTML file.
 //!
-//! The page itself is `assets/run.html`, made from the sources in `page/`. Here the runs go into it, each in an element that no
-//! browser runs or reads as markup: base64 of a zlib stream, which holds the length of a JSON document, the document, and the events
-//! in columns of numbers, as a browser has them in memory. `page/src/data.ts` reads them again.
+//! The viewer is `assets/run.html`, built from `page/`. This module embeds each run in an inert `<script>` element as a
+//! base64-encoded zlib stream. The stream contains the length of a JSON document, the document, and the events as
+//! columns in typed array layout. `page/src/data.ts` decodes it.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -11,92 +11,92 @@ use miniz_oxide::deflate::compress_to_vec_zlib;
 use serde::Serialize;
 use serde_json::{Value, json};
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::Span;
-use sim_core::trace::{Facts, Trace, What};
+use sim_core::kernel::time::SimDuration;
+use sim_core::trace::{EventFields, Trace, TraceEventKind};
 
 use crate::Unit;
 
-/// A run to be shown.
+/// A run to display in the trace viewer.
 #[derive(Clone, Debug)]
-pub struct Viewed<'a> {
-    /// What became of it, as `result.json` of its folder says it.
+pub struct ViewerRun<'a> {
+    /// The contents of the run's `result.json`.
     pub result: &'a Value,
-    /// Its events.
+    /// The run's trace.
     pub trace: &'a Trace,
-    /// How expectations stood while it went on, in the order of the events; may be empty.
-    pub lights: Vec<Stood>,
-    /// The states of its processes, likewise.
-    pub states: Vec<State>,
-    /// Whom its partitions separate.
-    pub splits: Vec<Split>,
-    /// Figures over its time.
-    pub courses: Vec<Course>,
-    /// Its first event that the other run on the page does not have.
-    pub parts: Option<u64>,
+    /// Assertion status changes, in event order. May be empty.
+    pub status_changes: Vec<AssertionStatusChange>,
+    /// Process state changes, in event order. May be empty.
+    pub states: Vec<StateSnapshot>,
+    /// The network partitions of the run.
+    pub partitions: Vec<ViewerPartition>,
+    /// Metrics over time.
+    pub metrics: Vec<MetricSeries>,
+    /// The first event at which this run diverges from the other run in the viewer.
+    pub diverges_at: Option<u64>,
 }
 
-/// A partition.
+/// A network partition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Split {
-    /// The place of its fault in the trace's list.
+pub struct ViewerPartition {
+    /// The index of the fault in the trace's fault list.
     pub fault: u32,
-    /// The group of each process; null for one that reaches everybody. Empty if there are no groups.
+    /// The group of each process, or null for a process that can reach all others. Empty if there are no groups.
     pub groups: Vec<Option<u32>>,
-    /// Only what group 0 sends to group 1 is cut.
+    /// Whether only messages from group 0 to group 1 are blocked.
     pub one_way: bool,
 }
 
-/// From an event on, an expectation stood like this.
+/// A change in an assertion's status.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Stood {
-    /// The event; 0 for the beginning.
+pub struct AssertionStatusChange {
+    /// The event ID, or 0 for the initial status.
     pub event: u64,
-    /// The expectation as it is written.
+    /// The source text of the assertion.
     pub sentence: String,
     /// `held`, `pending`, `violated` or `not_exercised`.
     pub status: &'static str,
 }
 
-/// From an event on, the state of a process was this.
+/// A snapshot of a process's state after an event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct State {
-    /// The event; 0 for the beginning.
+pub struct StateSnapshot {
+    /// The event ID, or 0 for the initial state.
     pub event: u64,
     /// The process.
     pub node: NodeId,
-    /// Its state for people, on several lines.
+    /// The state as human-readable, multiline text.
     pub text: String,
 }
 
-/// A figure over the time of a run.
+/// A metric's values over the course of a run.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Course {
-    /// As expectations name it: `p99(call_latency)`.
+pub struct MetricSeries {
+    /// The metric name as used in assertions, such as `p99(call_latency)`.
     pub name: String,
-    /// What its numbers count.
+    /// The unit of the values.
     pub unit: Unit,
-    /// Virtual time in nanoseconds and the figure then, which is no number where there was nothing to measure.
+    /// Pairs of virtual time in nanoseconds and value. The value is NaN if there were no samples.
     pub points: Vec<(f64, f64)>,
 }
 
-/// All but the runs.
+/// The HTML template.
 const PAGE: &str = include_str!("../assets/run.html");
-/// What stands in their place.
+/// The placeholder for the run data.
 const RUNS: &str = "<!--runs-->";
-/// How hard to compress, from 0 to 10: above this a file gets hardly smaller.
-const EFFORT: u8 = 6;
+/// The compression level, from 0 to 10. Higher levels gain little.
+const COMPRESSION_LEVEL: u8 = 6;
 const COLUMNS: usize = 11;
-/// Two texts are alike again after at most so many lines of both together, and if so many lines in a row are the same.
+/// Diff limits: search at most `NEAR` lines (old and new combined) for `ALIKE` consecutive matching lines.
 const NEAR: usize = 100;
 const ALIKE: usize = 3;
 
-/// The page with these runs; it opens at the first.
+/// Returns the trace viewer's HTML for these runs. The first run is shown initially.
 #[must_use]
-pub fn page(runs: &[Viewed<'_>]) -> String {
+pub fn page(runs: &[ViewerRun<'_>]) -> String {
     let (before, behind) = PAGE.split_once(RUNS).unwrap_or((PAGE, ""));
     let mut page = before.to_owned();
     for run in runs {
-        let packed = base64(&compress_to_vec_zlib(&data(run), EFFORT));
+        let packed = base64(&compress_to_vec_zlib(&data(run), COMPRESSION_LEVEL));
         // Writing to a String cannot fail.
         let _ = writeln!(
             page,
@@ -106,13 +106,13 @@ pub fn page(runs: &[Viewed<'_>]) -> String {
     page + behind
 }
 
-/// What an element holds, before it is compressed.
-fn data(run: &Viewed<'_>) -> Vec<u8> {
-    let (mut kinds, mut fates) = (What::KINDS.to_vec(), Vec::new());
+/// Returns the uncompressed payload of a run.
+fn data(run: &ViewerRun<'_>) -> Vec<u8> {
+    let (mut kinds, mut fates) = (TraceEventKind::KINDS.to_vec(), Vec::new());
     let columns = columns(run.trace, &mut kinds, &mut fates).map(|column| packed(&column));
     let mut result = run.result.clone();
     if let Some(seed) = result.get_mut("seed") {
-        // A number of JavaScript has 53 bits.
+        // JavaScript numbers have only 53 bits of precision.
         *seed = Value::String(seed.to_string());
     }
     let mut about = json!({
@@ -124,29 +124,29 @@ fn data(run: &Viewed<'_>) -> Vec<u8> {
         "events": run.trace.records.len(),
         "widths": columns.each_ref().map(|(width, _)| *width),
         "left_out": run.trace.left_out,
-        "lights": run.lights,
+        "lights": run.status_changes,
         "states": changes(&run.states),
-        "parts": run.parts,
+        "parts": run.diverges_at,
     });
-    if !run.splits.is_empty() {
-        about["splits"] = json!(run.splits);
+    if !run.partitions.is_empty() {
+        about["splits"] = json!(run.partitions);
     }
     if !run.trace.roles.is_empty() {
         about["roles"] = json!(run.trace.roles);
     }
-    if !run.courses.is_empty() {
-        about["courses"] = run.courses.iter().map(course).collect();
+    if !run.metrics.is_empty() {
+        about["courses"] = run.metrics.iter().map(course).collect();
     }
     let about = about.to_string();
-    let length = u32::try_from(about.len()).expect("texts of less than 4 GiB");
+    let length = u32::try_from(about.len()).expect("the JSON document is smaller than 4 GiB");
     let mut all = length.to_le_bytes().to_vec();
     all.extend_from_slice(about.as_bytes());
     all.extend(columns.into_iter().flat_map(|(_, bytes)| bytes));
     all
 }
 
-/// States of which only what has changed is told.
-fn changes(states: &[State]) -> Value {
+/// Encodes each state as a diff against the node's previous state.
+fn changes(states: &[StateSnapshot]) -> Value {
     let mut known: BTreeMap<NodeId, Vec<&str>> = BTreeMap::new();
     let changed = states.iter().map(|state| {
         let now: Vec<&str> = state.text.split('\n').collect();
@@ -156,19 +156,19 @@ fn changes(states: &[State]) -> Value {
     changed.collect()
 }
 
-/// What is no number becomes null.
-fn course(course: &Course) -> Value {
+/// Converts a time series to JSON. NaN becomes null.
+fn course(course: &MetricSeries) -> Value {
     let unit = match &course.unit {
         Unit::None => "",
         Unit::Nanoseconds => "ns",
         Unit::Bytes => "bytes",
-        Unit::Share => "share",
+        Unit::Fraction => "share",
         Unit::Named(name) => name,
     };
     json!({ "name": course.name, "unit": unit, "points": course.points })
 }
 
-/// The events in columns. Where there is none of something, -1 says so.
+/// Converts the events to columns. Missing values are encoded as -1.
 fn columns(
     trace: &Trace,
     kinds: &mut Vec<&'static str>,
@@ -182,26 +182,26 @@ fn columns(
             0 => 0,
             cause => record.id.saturating_sub(cause),
         };
-        let Facts {
+        let EventFields {
             text,
             msg,
             peer,
             fault,
-            why,
-            span,
-        } = record.what.facts();
+            reason,
+            duration,
+        } = record.what.fields();
         let row = [
-            long(record.id - id),
-            long(now.saturating_sub(at)),
-            long(cause),
-            some(Some(record.node.0)),
+            saturating_i64(record.id - id),
+            saturating_i64(now.saturating_sub(at)),
+            saturating_i64(cause),
+            optional_id(Some(record.node.0)),
             place(record.what.kind(), kinds),
-            some(text.map(|text| text.0)),
-            long(msg.unwrap_or(0)),
-            some(peer.map(|peer| peer.0)),
-            some(fault),
-            why.map_or(0, |why| place(why.word(), fates)),
-            long(span.map_or(0, Span::as_nanos)),
+            optional_id(text.map(|text| text.0)),
+            saturating_i64(msg.unwrap_or(0)),
+            optional_id(peer.map(|peer| peer.0)),
+            optional_id(fault),
+            reason.map_or(0, |reason| place(reason.as_str(), fates)),
+            saturating_i64(duration.map_or(0, SimDuration::as_nanos)),
         ];
         for (column, number) in columns.iter_mut().zip(row) {
             column.push(number);
@@ -211,31 +211,32 @@ fn columns(
     columns
 }
 
-fn long(number: u64) -> i64 {
+fn saturating_i64(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
 
-/// The last number means all nodes, or no fault of the scenario: that is none.
-fn some(number: Option<u32>) -> i64 {
+/// Encodes `None` and `u32::MAX` (all nodes, or no scenario fault) as -1.
+fn optional_id(number: Option<u32>) -> i64 {
     number
         .filter(|number| *number != u32::MAX)
         .map_or(-1, i64::from)
 }
 
-/// The place of a word, which is added if it is not there yet.
+/// Interns a string and returns its index.
 fn place(word: &'static str, words: &mut Vec<&'static str>) -> i64 {
     let known = words.iter().position(|known| *known == word);
     let place = known.unwrap_or_else(|| {
         words.push(word);
         words.len() - 1
     });
-    long(place as u64)
+    saturating_i64(place as u64)
 }
 
-/// A column as an array of a browser, with how many bytes a number has: integers of 1, 2 or 4, or floats of 8.
+/// Encodes a column as a typed array. Returns the element size (1, 2 or 4 bytes for integers, 8 for floats) and the
+/// bytes.
 #[expect(
     clippy::cast_precision_loss,
-    reason = "a number of JavaScript has 53 bits: of nanoseconds those are a hundred days"
+    reason = "JavaScript numbers have 53 bits, enough for 100 days in nanoseconds"
 )]
 fn packed(column: &[i64]) -> (u8, Vec<u8>) {
     let fits = |width: &u8| {
@@ -255,7 +256,7 @@ fn packed(column: &[i64]) -> (u8, Vec<u8>) {
     }
 }
 
-/// From some lines to others, step by step: so many stay, so many go, and these come. Behind the last step all stay.
+/// Computes a line diff as steps of (lines kept, lines deleted, lines inserted). Lines after the last step are kept.
 fn steps<'a>(mut old: &[&str], mut new: &'a [&'a str]) -> Vec<(usize, usize, &'a [&'a str])> {
     let mut steps = Vec::new();
     loop {
@@ -265,14 +266,14 @@ fn steps<'a>(mut old: &[&str], mut new: &'a [&'a str]) -> Vec<(usize, usize, &'a
         if old.is_empty() && new.is_empty() {
             return steps;
         }
-        let (go, come) = meet(old, new);
+        let (go, come) = find_resync_point(old, new);
         steps.push((stay, go, &new[..come]));
         (old, new) = (&old[go..], &new[come..]);
     }
 }
 
-/// How many lines it is in both to where they go on alike: nearby, else at their ends.
-fn meet(old: &[&str], new: &[&str]) -> (usize, usize) {
+/// Returns the number of old and new lines to skip until the texts match again. Falls back to their common suffix.
+fn find_resync_point(old: &[&str], new: &[&str]) -> (usize, usize) {
     for far in 1..=NEAR {
         for go in far.saturating_sub(new.len())..=far.min(old.len()) {
             let (one, other) = (&old[go..], &new[far - go..]);
@@ -287,7 +288,7 @@ fn meet(old: &[&str], new: &[&str]) -> (usize, usize) {
     (old.len() - last, new.len() - last)
 }
 
-/// Letters, digits, `+`, `/` and `=`: nothing that could end an element.
+/// Encodes bytes as base64, whose alphabet cannot close an HTML element.
 fn base64(bytes: &[u8]) -> String {
     const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     let mut text = String::with_capacity(bytes.len().div_ceil(3) * 4);
@@ -310,9 +311,9 @@ fn base64(bytes: &[u8]) -> String {
 mod tests {
     use super::*;
 
-    /// The vectors of RFC 4648.
+    /// Test vectors from RFC 4648.
     #[test]
-    fn base64_is_that_of_everybody() {
+    fn base64_matches_rfc_4648() {
         let texts = ["", "f", "fo", "foo", "foob", "fooba", "foobar"];
         let coded = texts.map(|text| base64(text.as_bytes()));
         let known = [
@@ -322,17 +323,17 @@ mod tests {
     }
 
     #[test]
-    fn of_two_texts_only_the_difference_is_told() {
+    fn diff_contains_only_changed_lines() {
         let old = ["a", "1", "b", "c", "d", "x", "y", "e", "f", "g"];
         let new = ["a", "2", "b", "c", "d", "e", "f", "g", "h"];
-        let told = steps(&old, &new);
-        assert_eq!(told, [(1, 1, &["2"][..]), (3, 2, &[]), (3, 0, &["h"])]);
+        let diff = steps(&old, &new);
+        assert_eq!(diff, [(1, 1, &["2"][..]), (3, 2, &[]), (3, 0, &["h"])]);
         assert_eq!(steps(&[], &["a"]), [(0, 0, &["a"][..])]);
         assert_eq!(steps(&old, &old), []);
     }
 
     #[test]
-    fn numbers_are_as_wide_as_the_widest() {
+    fn columns_use_smallest_sufficient_width() {
         assert_eq!(packed(&[-1, 127]), (1, vec![255, 127]));
         assert_eq!(packed(&[-1, 128]), (2, vec![255, 255, 128, 0]));
         assert_eq!(packed(&[1 << 15]), (4, vec![0, 128, 0, 0]));

@@ -1,12 +1,12 @@
-//! Every kind of chart as a golden picture, and what holds of all pictures.
+//! Snapshot tests for every kind of chart, and invariants of all rendered charts.
 
 #[path = "../examples/gallery/charts.rs"]
 mod charts;
 
-use viz::report::{Linked, Runs, Section, page};
-use viz::{Axis, Chart, Heat, Point, Series, Shape, Theme, Unit};
+use viz::report::{PointLinks, RunLinks, Section, page};
+use viz::{Axis, Chart, HeatMap, Point, Series, Shape, Theme, Unit};
 
-/// A picture that changes is looked at: `cargo run -p stormglass-viz --example gallery`.
+/// Before accepting a changed snapshot, inspect the images from `cargo run -p stormglass-viz --example gallery`.
 #[test]
 fn golden_pictures() {
     for (name, chart) in charts::all() {
@@ -24,7 +24,7 @@ fn the_same_chart_has_the_same_bytes() {
     }
 }
 
-/// If a font or a function of the host were asked, these sums would be others on another host.
+/// These checksums would differ between hosts if rendering used a system font or a platform-dependent function.
 #[test]
 fn golden_pixels() {
     let mut sums = String::new();
@@ -39,13 +39,20 @@ fn golden_pixels() {
     insta::assert_snapshot!(sums);
 }
 
-/// Width, height and the bytes of all pixels.
+/// Decodes a PNG into its width, height and pixel bytes.
 fn decode(png: &[u8]) -> (u32, u32, Vec<u8>) {
     let mut reader = png::Decoder::new(std::io::Cursor::new(png))
         .read_info()
-        .expect("a PNG");
-    let mut pixels = vec![0; reader.output_buffer_size().expect("it fits into memory")];
-    let info = reader.next_frame(&mut pixels).expect("all rows");
+        .expect("the PNG header is valid");
+    let mut pixels = vec![
+        0;
+        reader
+            .output_buffer_size()
+            .expect("the image fits in memory")
+    ];
+    let info = reader
+        .next_frame(&mut pixels)
+        .expect("the PNG data is complete");
     (info.width, info.height, pixels)
 }
 
@@ -55,7 +62,7 @@ fn a_png_has_the_size_of_the_chart_times_the_scale() {
     for scale in [1, 2, 3] {
         let (width, height, pixels) = decode(&chart.png(Theme::Light, scale));
         assert_eq!((width, height), (760 * scale, 460 * scale));
-        assert_eq!(&pixels[..3], [255, 255, 255], "the margin is paper");
+        assert_eq!(&pixels[..3], [255, 255, 255], "the margin is white");
         assert!(
             pixels.chunks(3).any(|pixel| pixel == [0x00, 0x72, 0xb2]),
             "the first series is blue"
@@ -76,15 +83,15 @@ fn what_a_log_axis_cannot_show_is_said() {
         },
     ];
     let series = vec![Series::new("a", Shape::Line, points)];
-    let chart = Chart::of_series("t", Axis::log("n"), Axis::log("m"), series);
+    let chart = Chart::from_series("t", Axis::log("n"), Axis::log("m"), series);
     let svg = chart.svg(Theme::Light);
-    assert!(svg.contains("1 point is left out: a log axis has no place for zero."));
-    assert!(svg.contains("1 point is left out: no finite number."));
-    assert!(svg.contains("1 interval reaches zero and is cut at the lower edge"));
+    assert!(svg.contains("1 point is omitted: a log axis cannot show zero."));
+    assert!(svg.contains("1 point is omitted: not a finite number."));
+    assert!(svg.contains("1 interval reaches zero and is clipped at the lower edge"));
     assert!(!svg.contains("NaN") && !svg.contains("inf"));
 }
 
-/// No axis of shares goes beyond 100 % because an interval does.
+/// A confidence interval that exceeds 100% does not extend a percentage axis.
 #[test]
 fn a_share_is_at_most_all() {
     let points = vec![
@@ -96,19 +103,19 @@ fn a_share_is_at_most_all() {
             high: 1.008,
         },
     ];
-    let y = Axis::linear("reached").with_unit(Unit::Share);
+    let y = Axis::linear("reached").with_unit(Unit::Fraction);
     let series = vec![Series::new("", Shape::Line, points)];
-    let svg = Chart::of_series("", Axis::linear("n"), y, series).svg(Theme::Light);
+    let svg = Chart::from_series("", Axis::linear("n"), y, series).svg(Theme::Light);
     assert!(
         svg.contains(">100\u{202f}%<") && !svg.contains(">102\u{202f}%<"),
         "{svg}"
     );
 }
 
-/// Ragged and empty input is a poor picture, not a panic.
+/// Ragged or empty input may produce a poor chart, but must not panic.
 #[test]
 fn odd_charts_are_drawn_too() {
-    let heat = |columns: usize, rows: usize, values: Vec<Vec<Option<f64>>>| Heat {
+    let heat = |columns: usize, rows: usize, values: Vec<Vec<Option<f64>>>| HeatMap {
         columns: vec!["c".to_owned(); columns],
         rows: vec!["r".to_owned(); rows],
         values,
@@ -124,7 +131,7 @@ fn odd_charts_are_drawn_too() {
         heat(300, 300, vec![vec![Some(1.0); 300]; 300]),
     ];
     for heat in heats {
-        let chart = Chart::of_heat("", Axis::linear("x"), Axis::linear("y"), heat);
+        let chart = Chart::from_heat_map("", Axis::linear("x"), Axis::linear("y"), heat);
         assert!(chart.svg(Theme::Dark).ends_with("</svg>\n"));
     }
     for shape in [Shape::Line, Shape::Points, Shape::Steps, Shape::Curve] {
@@ -137,7 +144,7 @@ fn odd_charts_are_drawn_too() {
             let series = vec![Series::new("<&>", shape, points)];
             let tiny = Chart {
                 size: (0, 0),
-                ..Chart::of_series("", Axis::linear(""), Axis::log(""), series)
+                ..Chart::from_series("", Axis::linear(""), Axis::log(""), series)
             };
             let svg = tiny.svg(Theme::Light);
             assert!(roxmltree::Document::parse(&svg).is_ok(), "{svg}");
@@ -158,31 +165,31 @@ fn the_numbers_of_a_chart_are_a_table() {
         "throughput (calls/s)",
         "99th percentile of call latency (ns)",
     ];
-    assert_eq!(load.head[1..3], units);
+    assert_eq!(load.header[1..3], units);
     let heat = charts::heat().table();
-    assert_eq!((heat.head.len(), heat.rows.len()), (3, 42));
+    assert_eq!((heat.header.len(), heat.rows.len()), (3, 42));
     assert_eq!(
         heat.rows[41],
         ["0.5", "8", ""],
-        "what was not measured is empty"
+        "a missing value is an empty cell"
     );
 }
 
-/// A report is one file: nothing is fetched, nothing runs, and names from files stay texts.
+/// A report is a single file that fetches no resources, runs no scripts, and escapes names from input files.
 #[test]
 fn a_report_needs_nothing_else() {
     let mut sections: Vec<Section> = charts::all()
         .into_iter()
         .map(|(name, chart)| Section {
             chart,
-            words: format!("the picture called {name}"),
+            caption: format!("the picture called {name}"),
         })
         .collect();
     sections[0].chart.title = "</svg><script>alert(1)</script>".to_owned();
-    let runs = [Runs {
+    let runs = [RunLinks {
         title: "<b>".to_owned(),
-        head: vec!["n".to_owned()],
-        points: vec![Linked {
+        header: vec!["n".to_owned()],
+        points: vec![PointLinks {
             values: vec!["4".to_owned()],
             links: vec![(
                 "one that passed".to_owned(),
@@ -198,7 +205,7 @@ fn a_report_needs_nothing_else() {
     assert_eq!(html.matches("<table>").count(), 6);
     assert!(html.contains("<a href=\"report.runs/&quot;x.html\">one that passed</a>"));
     assert!(html.contains("prefers-color-scheme:dark"));
-    // Every colour that is asked for is defined.
+    // Every color variable that is used is defined in both themes.
     for piece in html.split("var(--").skip(1) {
         let name = piece.split(')').next().expect("closed");
         assert_eq!(

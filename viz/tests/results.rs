@@ -1,4 +1,4 @@
-//! From a results folder to charts.
+//! Tests that build charts from sweep results.
 
 use viz::results::{ChartSpec, Results, ResultsError, compare};
 use viz::{Body, Chart, Scale, Series, Unit};
@@ -10,7 +10,7 @@ const SWEEP: &str = r#"{
   "variants": ["", "no-relay"], "runs": 40, "theory": {"messages": {"formula": "n*(n-1)"}}, "expect": []
 }"#;
 
-/// Five sizes, two ways to crash, two seeds, two variants.
+/// Returns a `runs.csv` with five cluster sizes, two values of `k`, two seeds and two variants.
 fn runs() -> String {
     let mut text = "run,point,replicate,seed,variant,protocol,n,k,verdict,messages,steps,delivery_ns_p99,theory_messages\n"
         .to_owned();
@@ -48,13 +48,13 @@ fn runs() -> String {
 }
 
 fn results() -> Results {
-    Results::parse(SWEEP, &runs()).expect("a sweep")
+    Results::parse(SWEEP, &runs()).expect("the sweep is valid")
 }
 
 fn series(chart: &Chart) -> &[Series] {
     match &chart.body {
         Body::Series(all) => all,
-        Body::Heat(_) => panic!("a heat map"),
+        Body::HeatMap(_) => panic!("expected series, found a heat map"),
     }
 }
 
@@ -66,7 +66,7 @@ fn runs_become_means_with_intervals() {
         by: Some("variant"),
         ..ChartSpec::new("n", "messages")
     };
-    let all = results.series(&ask).expect("columns are there");
+    let all = results.series(&ask).expect("the columns exist");
     let names: Vec<&str> = all.iter().map(|series| series.name.as_str()).collect();
     assert_eq!(names, ["no variant", "no-relay"]);
     // 12, 14, 11, 13: mean 12.5, variance 5/3, t₃ = 3.182; 3.182 · √(5/12) = 2.054.
@@ -76,7 +76,10 @@ fn runs_become_means_with_intervals() {
         (point.high - 14.554).abs() < 1e-3 && (point.low - 10.446).abs() < 1e-3,
         "{point:?}"
     );
-    let theory = all[0].theory.as_ref().expect("it has exact costs");
+    let theory = all[0]
+        .theory
+        .as_ref()
+        .expect("the base scenario has a theoretical curve");
     assert_eq!(
         (theory.label.as_str(), theory.points[0]),
         ("n·(n−1)", (4.0, 12.0))
@@ -91,11 +94,11 @@ fn a_chart_says_what_it_averages_and_how_sure_the_fit_is() {
         fit: true,
         ..ChartSpec::new("n", "messages").log()
     };
-    let chart = results().chart(&ask).expect("columns are there");
-    assert_eq!(chart.title, "eager: messages against n");
+    let chart = results().chart(&ask).expect("the columns exist");
+    assert_eq!(chart.title, "eager: messages vs. n");
     assert_eq!(
         chart.subtitle,
-        "EagerMulticast, 2 seeds a point; bars: 95 % confidence of the mean"
+        "EagerMulticast, 2 seeds per point; error bars: 95% CI of the mean"
     );
     assert_eq!(
         (chart.x.scale, chart.x.ticks.as_slice()),
@@ -105,9 +108,9 @@ fn a_chart_says_what_it_averages_and_how_sure_the_fit_is() {
     assert_eq!(
         chart.notes,
         [
-            "no variant: no power of n fits: the slope moves from 2.13 to 2.03; form: n² (to 8.7 %).",
-            "no-relay: no power of n fits: the slope moves from 1.07 to 1.02; form: n (to 4.7 %).",
-            "Each point is a mean over all values of k, too.",
+            "no variant: no power law in n fits: the slope changes from 2.13 to 2.03; form: n² (8.7% error).",
+            "no-relay: no power law in n fits: the slope changes from 1.07 to 1.02; form: n (4.7% error).",
+            "Each point is also averaged over all values of k.",
         ]
     );
 }
@@ -123,26 +126,26 @@ fn a_power_that_fits_is_told_with_its_interval() {
         fit: true,
         ..ChartSpec::new("n", "messages")
     };
-    let results = Results::parse(SWEEP, &runs).expect("a sweep");
-    let chart = results.chart(&ask).expect("columns are there");
-    let fit = series(&chart)[0].fit.as_ref().expect("it fits");
+    let results = Results::parse(SWEEP, &runs).expect("the sweep is valid");
+    let chart = results.chart(&ask).expect("the columns exist");
+    let fit = series(&chart)[0].fit.as_ref().expect("a power law fits");
     // An independent computation gives 10.09098, 1.49849 and 1.46134 to 1.53563.
     assert_eq!(fit.label, "10·n^1.50");
     assert_eq!(
         chart.notes,
         [
-            "Fit: 10·n^1.50, exponent 1.46 to 1.54 (95 %); form: none; the closest is n·log n, 12 % off."
+            "Fit: 10·n^1.50, exponent 1.46 to 1.54 (95 %); form: none; the closest is n·log n (12% error)."
         ]
     );
 }
 
-/// The axis of a metric has its unit, and absent values are not zeros.
+/// The axis of a metric uses the metric's unit, and missing values are not treated as zero.
 #[test]
 fn times_have_units_and_absent_values_are_left_out() {
     let results = results();
     let chart = results
         .chart(&ChartSpec::new("n", "delivery_ns_p99"))
-        .expect("columns are there");
+        .expect("the columns exist");
     assert_eq!(
         (chart.y.label.as_str(), &chart.y.unit),
         ("delivery p99", &Unit::Nanoseconds)
@@ -151,33 +154,33 @@ fn times_have_units_and_absent_values_are_left_out() {
         by: Some("k"),
         ..ChartSpec::new("n", "steps")
     };
-    let all = results.series(&by_k).expect("columns are there");
+    let all = results.series(&by_k).expect("the columns exist");
     assert_eq!(all.len(), 1, "no run with k = 1 has steps");
     assert_eq!((all[0].name.as_str(), all[0].points.len()), ("k = 0", 5));
 }
 
-/// One metric against another: each point of the sweep is a place.
+/// When one metric is plotted against another, each grid point of the sweep becomes one data point.
 #[test]
 fn metrics_stand_against_metrics() {
     let ask = ChartSpec {
         by: Some("variant"),
         ..ChartSpec::new("messages", "delivery_ns_p99")
     };
-    let all = results().series(&ask).expect("columns are there");
+    let all = results().series(&ask).expect("the columns exist");
     assert_eq!(all[0].points.len(), 10);
     assert_eq!((all[0].points[0].x, all[0].points[0].y), (13.0, 4.5e6));
 }
 
-/// Two protocols of two sweeps in one chart.
+/// One chart can compare the sweeps of two protocols.
 #[test]
 fn sweeps_are_compared() {
-    let other =
-        Results::parse(&SWEEP.replace("EagerMulticast", "BestEffort"), &runs()).expect("a sweep");
+    let other = Results::parse(&SWEEP.replace("EagerMulticast", "BestEffort"), &runs())
+        .expect("the sweep is valid");
     let ask = ChartSpec {
         fit: true,
         ..ChartSpec::new("n", "messages").log()
     };
-    let chart = compare(&[results(), other], &ask).expect("columns are there");
+    let chart = compare(&[results(), other], &ask).expect("the columns exist");
     let names: Vec<&str> = series(&chart)
         .iter()
         .map(|series| series.name.as_str())
@@ -185,11 +188,11 @@ fn sweeps_are_compared() {
     assert_eq!(names, ["EagerMulticast", "BestEffort"]);
     assert_eq!(
         (chart.title.as_str(), chart.notes.len()),
-        ("messages against n", 4)
+        ("messages vs. n", 4)
     );
     assert_eq!(
         chart.subtitle,
-        "2 seeds a point; bars: 95 % confidence of the mean"
+        "2 seeds per point; error bars: 95% CI of the mean"
     );
     let same = compare(
         &[results(), results()],
@@ -198,7 +201,7 @@ fn sweeps_are_compared() {
             ..ask
         },
     )
-    .expect("columns are there");
+    .expect("the columns exist");
     assert_eq!(series(&same)[0].name, "eager (1), k = 0");
     assert!(compare(&[], &ask).is_ok_and(|chart| chart.subtitle.is_empty()));
 }
@@ -206,9 +209,9 @@ fn sweeps_are_compared() {
 #[test]
 fn two_parameters_are_a_table_of_colours() {
     let chart = results()
-        .heat("n", "k", "messages", Scale::Log)
-        .expect("columns are there");
-    let Body::Heat(heat) = &chart.body else {
+        .heat_map("n", "k", "messages", Scale::Log)
+        .expect("the columns exist");
+    let Body::HeatMap(heat) = &chart.body else {
         panic!("series")
     };
     assert_eq!(heat.columns, ["4", "8", "16", "32", "64"]);
@@ -217,7 +220,7 @@ fn two_parameters_are_a_table_of_colours() {
     assert_eq!(heat.values[0][0], Some(8.5));
     assert_eq!(
         chart.notes,
-        ["Each cell is a mean over all values of variant, too."]
+        ["Each cell is also averaged over all values of variant."]
     );
 }
 
@@ -225,7 +228,7 @@ fn two_parameters_are_a_table_of_colours() {
 fn a_distribution_counts_runs() {
     let chart = results()
         .distribution("messages", Some("variant"))
-        .expect("columns are there");
+        .expect("the columns exist");
     let all = series(&chart);
     assert_eq!(all[1].points.len(), 4 * 5);
     assert_eq!(all[1].points.last().map(|point| point.y), Some(1.0));
@@ -237,26 +240,24 @@ fn a_missing_column_is_told_with_the_nearest() {
     let ask = |x, y| {
         results
             .chart(&ChartSpec::new(x, y))
-            .expect_err("there is no such column")
+            .expect_err("the column is missing or not numeric")
             .to_string()
     };
-    insta::assert_snapshot!(ask("n", "mesages"), @"the results have no column `mesages` (did you mean `messages`?); there are run, point, replicate, seed, variant, protocol, n, k, verdict, messages, steps, delivery_ns_p99, theory_messages, passed");
+    insta::assert_snapshot!(ask("n", "mesages"), @"the results have no column `mesages` (did you mean `messages`?); available columns: run, point, replicate, seed, variant, protocol, n, k, verdict, messages, steps, delivery_ns_p99, theory_messages, passed");
     assert!(ask("n", "delivery").contains("did you mean `delivery_ns_p99`?"));
     assert!(!ask("n", "temperature").contains("did you mean"));
     assert_eq!(
         ask("n", "verdict"),
-        "runs.csv:2: `verdict` is `held`, and an axis needs numbers"
+        "runs.csv:2: `verdict` is `held`, but an axis requires numbers"
     );
 }
 
 #[test]
 fn what_is_no_results_folder_is_refused() {
-    let empty = tempfile::tempdir().expect("a folder");
-    let missing = Results::read(empty.path()).expect_err("it is empty");
+    let empty = tempfile::tempdir().expect("a temporary directory can be created");
+    let missing = Results::read(empty.path()).expect_err("the directory is empty");
     assert!(
-        missing
-            .to_string()
-            .contains("there is no finished sweep here"),
+        missing.to_string().contains("no completed sweep found"),
         "{missing}"
     );
     let newer = SWEEP.replace("\"format\": 1", "\"format\": 2");
@@ -267,13 +268,14 @@ fn what_is_no_results_folder_is_refused() {
     ));
     let ragged = Results::parse(SWEEP, "a,b\n1\n");
     assert!(matches!(ragged, Err(ResultsError::Table(_))));
-    let nothing = Results::parse(SWEEP, "n,verdict,messages\n4,held,\n").expect("a table");
+    let nothing =
+        Results::parse(SWEEP, "n,verdict,messages\n4,held,\n").expect("the table is valid");
     let error = nothing
         .chart(&ChartSpec::new("n", "messages"))
-        .expect_err("no values");
+        .expect_err("the column has no values");
     assert_eq!(
         error.to_string(),
-        "no run has both `n` and `messages`: there is nothing to show (`stormglass sweep --measure` asks for more)"
+        "nothing to plot: no run has both `n` and `messages` (record more metrics with `stormglass sweep --measure`)"
     );
 }
 
@@ -282,17 +284,17 @@ fn the_share_that_passed_is_a_column_and_what_alone_varies_an_axis() {
     let sweep = r#"{"format": 1, "scenario": "one", "axes": [{"name": "n", "values": [4]}, {"name": "loss", "values": [0, 1]}]}"#;
     let runs =
         "point,n,loss,verdict,messages\n0,4,0,pass,7\n0,4,0,pass,7\n1,4,1,pass,7\n1,4,1,fail,7\n";
-    let results = Results::parse(sweep, runs).expect("a sweep");
+    let results = Results::parse(sweep, runs).expect("the sweep is valid");
     assert_eq!(results.only_axis(), Some("loss"));
     let chart = results
         .chart(&ChartSpec::new("loss", "passed"))
-        .expect("a chart");
+        .expect("the columns exist");
     let shares: Vec<f64> = series(&chart)[0]
         .points
         .iter()
         .map(|point| point.y)
         .collect();
-    assert_eq!((shares, chart.y.unit), (vec![1.0, 0.5], Unit::Share));
-    // Two were varied.
+    assert_eq!((shares, chart.y.unit), (vec![1.0, 0.5], Unit::Fraction));
+    // This sweep varies two axes.
     assert_eq!(self::results().only_axis(), None);
 }

@@ -1,48 +1,50 @@
-//! What the page of a run is given: the tests of the page read the same snapshot.
+//! Tests of the data embedded in the trace viewer, and of space-time diagrams. The viewer's own tests read the same
+//! data snapshot.
 
 use serde_json::json;
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::{SimTime, Span};
-use sim_core::trace::{Record, TextId, Trace, What, WhyDropped};
+use sim_core::kernel::time::{SimDuration, SimTime};
+use sim_core::trace::{DropReason, TextId, Trace, TraceEvent, TraceEventKind};
 use viz::Theme;
-use viz::lanes::Lanes;
-use viz::view::{State, Stood, Viewed, page};
+use viz::lanes::SpaceTimeDiagram;
+use viz::view::{AssertionStatusChange, StateSnapshot, ViewerRun, page};
 
-/// An event of every shape, with a number above 32 bits and a text that would like to be markup.
+/// Returns a trace with an event of every shape, a number wider than 32 bits, and a string that attempts HTML
+/// injection.
 fn trace() -> Trace {
     let (text, other) = (TextId(0), TextId(1));
     let (to, from, peer) = (NodeId(1), NodeId(0), NodeId(1));
-    let lost = WhyDropped::Lost(u32::MAX);
+    let lost = DropReason::Lost(u32::MAX);
     let events = [
-        (0, 0, What::Request(text)),
-        (0, 1, What::Send { msg: 1, to, text }),
-        (0, 1, What::Send { msg: 2, to, text }),
+        (0, 0, TraceEventKind::Request(text)),
+        (0, 1, TraceEventKind::Send { msg: 1, to, text }),
+        (0, 1, TraceEventKind::Send { msg: 2, to, text }),
         (
             0,
             3,
-            What::Drop {
+            TraceEventKind::Drop {
                 msg: 2,
                 peer,
                 text,
                 why: lost,
             },
         ),
-        (0, 1, What::Arm(other, Span::from_secs(10))),
+        (0, 1, TraceEventKind::Arm(other, SimDuration::from_secs(10))),
         (
             1,
             2,
-            What::Recv {
+            TraceEventKind::Recv {
                 msg: 1,
                 from,
                 sent: SimTime::ZERO,
                 text,
             },
         ),
-        (u32::MAX, 0, What::Fault(0)),
-        (1, 0, What::Crash(1)),
-        (0, 5, What::Timer(other)),
+        (u32::MAX, 0, TraceEventKind::Fault(0)),
+        (1, 0, TraceEventKind::Crash(1)),
+        (0, 5, TraceEventKind::Timer(other)),
     ];
-    let record = |(id, (node, cause, what)): (u64, (u32, u64, What))| Record {
+    let record = |(id, (node, cause, what)): (u64, (u32, u64, TraceEventKind))| TraceEvent {
         id,
         cause,
         at: SimTime::from_nanos(id * 1_000_000_000),
@@ -65,37 +67,39 @@ fn trace() -> Trace {
 fn a_run_is_packed_so_that_nothing_in_it_is_markup() {
     let result = json!({ "scenario": "all-kinds", "seed": u64::MAX, "nodes": 2, "params": {}, "properties": [], "faults": [] });
     let trace = trace();
-    let run = Viewed {
+    let run = ViewerRun {
         result: &result,
         trace: &trace,
-        lights: vec![Stood {
+        status_changes: vec![AssertionStatusChange {
             event: 2,
             sentence: "always no_creation".into(),
             status: "held",
         }],
-        states: vec![State {
+        states: vec![StateSnapshot {
             event: 0,
             node: NodeId(1),
             text: "Eager {\n    next: 0,\n}".into(),
         }],
-        splits: Vec::new(),
-        courses: Vec::new(),
-        parts: None,
+        partitions: Vec::new(),
+        metrics: Vec::new(),
+        diverges_at: None,
     };
     let html = page(&[run]);
     let start = "<script class=\"run\" type=\"application/octet-stream\">";
-    let (before, behind) = html.split_once(start).expect("there is a run");
-    let (packed, _) = behind.split_once("</script>").expect("it ends");
+    let (before, behind) = html.split_once(start).expect("the HTML contains a run");
+    let (packed, _) = behind
+        .split_once("</script>")
+        .expect("the script element is closed");
     assert!(before.contains("default-src 'none'"));
     assert!(!html.contains("onerror"));
     insta::assert_snapshot!(packed);
 }
 
-/// A picture that changes is looked at.
+/// Inspect the rendered diagram before accepting a changed snapshot.
 #[test]
 fn events_as_a_picture() {
     let trace = trace();
-    let lanes = Lanes {
+    let lanes = SpaceTimeDiagram {
         title: "all kinds".into(),
         trace: &trace,
         events: trace.records.iter().collect(),

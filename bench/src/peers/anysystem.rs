@@ -1,12 +1,12 @@
-//! anysystem, the successor of dslab-mp: processes that send each other texts over a network of its own, and a log of
-//! every event. Its delays are uniform always, in W2 too (1 to 9 ms, the same mean).
+//! Workloads on anysystem, the successor of dslab-mp. Its processes exchange strings over a built-in network, and it logs
+//! every event. It supports only uniform delays, so W2 uses 1 to 9 ms, which has the same mean.
 
 use std::cell::Cell;
 use std::rc::Rc;
 
 use anysystem::{Context, Message, Process, System};
 
-use crate::measure::{Sample, Told, measure};
+use crate::measure::{RunStats, Sample, measure};
 use crate::random::Random;
 use crate::workload::Load;
 
@@ -21,11 +21,11 @@ struct Node {
 }
 
 impl Node {
-    fn tell(&mut self, msg: &Message, ctx: &mut Context) {
+    fn forward(&mut self, msg: &Message, ctx: &mut Context) {
         let nodes = self.load.nodes();
         let mut send = |to: u32| ctx.send(msg.clone(), self.names[to as usize].clone());
         match self.load {
-            Load::Log { .. } => unreachable!("it has no log"),
+            Load::Log { .. } => unreachable!("W5 is not supported"),
             Load::PingPong { .. } => send(1 - self.me),
             Load::Hold { .. } => send(self.random.other(self.me, nodes)),
             Load::Eager { .. } => (0..nodes).filter(|to| *to != self.me).for_each(send),
@@ -42,14 +42,14 @@ impl Process for Node {
         self.delivered.set(self.delivered.get() + 1);
         let once = matches!(self.load, Load::Eager { .. } | Load::Gossip { .. });
         if !(once && std::mem::replace(&mut self.seen, true)) {
-            self.tell(&msg, ctx);
+            self.forward(&msg, ctx);
         }
         Ok(())
     }
 
     fn on_local_message(&mut self, msg: Message, ctx: &mut Context) -> Result<(), String> {
         self.seen = true;
-        self.tell(&msg, ctx);
+        self.forward(&msg, ctx);
         Ok(())
     }
 
@@ -63,7 +63,7 @@ pub fn run(load: Load) -> Sample {
     let build = || {
         let mut system = System::new(1);
         match load {
-            Load::Log { .. } => unreachable!("it has no log"),
+            Load::Log { .. } => unreachable!("W5 is not supported"),
             Load::PingPong { .. } => system.network().set_delay(0.001),
             Load::Hold { .. } => system.network().set_delays(0.001, 0.009),
             Load::Eager { .. } | Load::Gossip { .. } => {
@@ -89,7 +89,7 @@ pub fn run(load: Load) -> Sample {
     measure(build, |(mut system, names)| {
         let message = || Message::new("Data", "7");
         let (starts, deliveries) = match load {
-            Load::Log { .. } => unreachable!("it has no log"),
+            Load::Log { .. } => unreachable!("W5 is not supported"),
             Load::PingPong { deliveries } => (1, deliveries),
             Load::Hold {
                 in_flight,
@@ -98,13 +98,13 @@ pub fn run(load: Load) -> Sample {
             } => (in_flight as usize, deliveries),
             Load::Eager { .. } | Load::Gossip { .. } => (1, u64::MAX),
         };
-        for place in 0..starts {
-            system.send_local_message(&names[place % names.len()], message());
+        for index in 0..starts {
+            system.send_local_message(&names[index % names.len()], message());
         }
         while delivered.get() < deliveries && system.step() {}
-        Told {
+        RunStats {
             deliveries: delivered.get(),
-            ..Told::default()
+            ..RunStats::default()
         }
     })
 }

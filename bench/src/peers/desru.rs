@@ -1,18 +1,19 @@
-//! desru: a heap of boxed closures. f64 seconds, no rule for equal times, no network, no faults.
+//! Workloads on desru, a discrete-event scheduler built on a heap of boxed closures. Time is in `f64` seconds. It has no
+//! tie-breaking rule, network model or faults.
 
 use std::cell::RefCell;
 use std::rc::Rc;
 
 use desru::{Event, EventScheduler};
 
-use crate::measure::{Sample, Told, measure};
+use crate::measure::{RunStats, Sample, measure};
 use crate::random::{Exponential, Random};
 use crate::workload::Load;
 
 struct World {
     load: Load,
     random: Random,
-    law: Exponential,
+    latency: Exponential,
     seen: Vec<bool>,
     delivered: u64,
 }
@@ -38,19 +39,19 @@ fn arrive(shared: &Shared, scheduler: &mut EventScheduler, me: u32) {
             return;
         }
     }
-    tell(shared, scheduler, me);
+    forward(shared, scheduler, me);
 }
 
-fn tell(shared: &Shared, scheduler: &mut EventScheduler, me: u32) {
+fn forward(shared: &Shared, scheduler: &mut EventScheduler, me: u32) {
     let world = &mut *shared.borrow_mut();
     let (load, random) = (world.load, &mut world.random);
     let nodes = load.nodes();
     match load {
-        Load::Log { .. } => unreachable!("it has no log"),
+        Load::Log { .. } => unreachable!("W5 is not supported"),
         Load::PingPong { .. } => send(shared, scheduler, 1 - me, 1_000_000),
         Load::Hold { .. } => {
             let to = random.other(me, nodes);
-            send(shared, scheduler, to, world.law.ns(random));
+            send(shared, scheduler, to, world.latency.ns(random));
         }
         Load::Eager { .. } => {
             for to in (0..nodes).filter(|to| *to != me) {
@@ -70,7 +71,7 @@ pub fn run(load: Load) -> Sample {
         let world = World {
             load,
             random: Random::new(1),
-            law: Exponential::new(),
+            latency: Exponential::new(),
             seen: vec![false; load.nodes() as usize],
             delivered: 0,
         };
@@ -79,7 +80,7 @@ pub fn run(load: Load) -> Sample {
     measure(build, |(mut scheduler, world)| {
         world.borrow_mut().seen[0] = true;
         let (starts, deliveries) = match load {
-            Load::Log { .. } => unreachable!("it has no log"),
+            Load::Log { .. } => unreachable!("W5 is not supported"),
             Load::PingPong { deliveries } => (1, deliveries),
             Load::Hold {
                 in_flight,
@@ -88,16 +89,16 @@ pub fn run(load: Load) -> Sample {
             } => (in_flight, deliveries),
             Load::Eager { .. } | Load::Gossip { .. } => (1, u64::MAX),
         };
-        for place in 0..starts {
-            tell(&world, &mut scheduler, place % load.nodes());
+        for index in 0..starts {
+            forward(&world, &mut scheduler, index % load.nodes());
         }
         let counted = world.clone();
         let stop = move |_: &EventScheduler| counted.borrow().delivered >= deliveries;
         scheduler.run(Box::new(stop), Some(Box::new(|_, _| false)));
         let deliveries = world.borrow().delivered;
-        Told {
+        RunStats {
             deliveries,
-            ..Told::default()
+            ..RunStats::default()
         }
     })
 }

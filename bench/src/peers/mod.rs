@@ -1,4 +1,4 @@
-//! Other simulators on the same loads. Each does the work in its own idiom; what is not the same is told in README.md.
+//! Idiomatic implementations of the workloads on other simulators. README.md lists how their work differs.
 
 pub mod anysystem;
 pub mod desru;

@@ -1,5 +1,5 @@
-//! nexosim: models are tasks with mailboxes. A model can schedule for itself only, so a router holds what is delayed:
-//! a message goes node, router, node. One thread of its executor.
+//! Workloads on nexosim, with a single executor thread. Models are async tasks with mailboxes. A model can schedule
+//! events only for itself, so every message passes through a router model that applies the delay.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,11 +10,11 @@ use nexosim::ports::Output;
 use nexosim::simulation::{Mailbox, SimInit};
 use nexosim::time::MonotonicTime;
 
-use crate::measure::{Sample, Told, measure};
+use crate::measure::{RunStats, Sample, measure};
 use crate::random::{Exponential, Random};
 use crate::workload::Load;
 
-/// To whom, and how often it was forwarded.
+/// A destination node and a hop count.
 type Message = (u32, u32);
 
 struct Node {
@@ -32,7 +32,7 @@ impl Node {
     async fn begin(&mut self, messages: u32) {
         self.seen = true;
         for _ in 0..messages {
-            self.tell(0).await;
+            self.forward(0).await;
         }
     }
 
@@ -40,14 +40,14 @@ impl Node {
         self.delivered.fetch_add(1, Ordering::Relaxed);
         let once = matches!(self.load, Load::Eager { .. } | Load::Gossip { .. });
         if !(once && std::mem::replace(&mut self.seen, true)) {
-            self.tell(n.wrapping_add(1)).await;
+            self.forward(n.wrapping_add(1)).await;
         }
     }
 
-    async fn tell(&mut self, n: u32) {
+    async fn forward(&mut self, n: u32) {
         let nodes = self.load.nodes();
         match self.load {
-            Load::Log { .. } => unreachable!("it has no log"),
+            Load::Log { .. } => unreachable!("W5 is not supported"),
             Load::PingPong { .. } => self.network.send((1 - self.me, n)).await,
             Load::Hold { .. } => {
                 let to = self.random.other(self.me, nodes);
@@ -69,7 +69,7 @@ impl Node {
 
 struct Router {
     load: Load,
-    law: Exponential,
+    latency: Exponential,
     random: Random,
     nodes: Vec<Output<Message>>,
 }
@@ -79,14 +79,14 @@ impl Model for Router {}
 impl Router {
     fn route(&mut self, message: Message, context: &mut Context<Self>) {
         let ns = match self.load {
-            Load::Log { .. } => unreachable!("it has no log"),
+            Load::Log { .. } => unreachable!("W5 is not supported"),
             Load::PingPong { .. } => 1_000_000,
-            Load::Hold { .. } => self.law.ns(&mut self.random).max(1),
+            Load::Hold { .. } => self.latency.ns(&mut self.random).max(1),
             Load::Eager { .. } | Load::Gossip { .. } => self.random.uniform_ns(),
         };
         context
             .schedule_event(Duration::from_nanos(ns), Self::deliver, message)
-            .expect("a time to come");
+            .expect("the delay is positive");
     }
 
     async fn deliver(&mut self, message: Message) {
@@ -100,7 +100,7 @@ pub fn run(load: Load) -> Sample {
         let mut init = SimInit::with_num_threads(1);
         let mut router = Router {
             load,
-            law: Exponential::new(),
+            latency: Exponential::new(),
             random: Random::new(1),
             nodes: Vec::new(),
         };
@@ -126,12 +126,12 @@ pub fn run(load: Load) -> Sample {
         let (sim, _) = init
             .add_model(router, routing, "router")
             .init(MonotonicTime::EPOCH)
-            .expect("models that start");
+            .expect("the models initialize");
         (sim, addresses)
     };
     measure(build, |(mut sim, addresses)| {
         let (messages, deliveries) = match load {
-            Load::Log { .. } => unreachable!("it has no log"),
+            Load::Log { .. } => unreachable!("W5 is not supported"),
             Load::Hold {
                 nodes,
                 in_flight,
@@ -142,18 +142,18 @@ pub fn run(load: Load) -> Sample {
         };
         for (address, count) in addresses.iter().zip(messages) {
             sim.process_event(Node::begin, count, address)
-                .expect("an event");
+                .expect("the start event is processed");
         }
         while delivered.load(Ordering::Relaxed) < deliveries {
             let before = sim.time();
-            sim.step().expect("a step");
+            sim.step().expect("the simulation step succeeds");
             if sim.time() == before {
                 break;
             }
         }
-        Told {
+        RunStats {
             deliveries: delivered.load(Ordering::Relaxed),
-            ..Told::default()
+            ..RunStats::default()
         }
     })
 }

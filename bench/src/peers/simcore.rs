@@ -1,4 +1,5 @@
-//! simcore, the successor of dslab-core: a core of discrete events. f64 seconds, no network, no faults.
+//! Workloads on simcore, the successor of dslab-core. It is a discrete-event engine with time in `f64` seconds and has no
+//! network model or faults.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -6,17 +7,17 @@ use std::rc::Rc;
 use serde::Serialize;
 use simcore::{Event, EventHandler, Id, Simulation, SimulationContext};
 
-use crate::measure::{Sample, Told, measure};
+use crate::measure::{RunStats, Sample, measure};
 use crate::random::{Exponential, Random};
 use crate::workload::Load;
 
 #[derive(Clone, Serialize)]
 struct Message(u32);
 
-/// What all nodes have in common.
+/// State shared by all nodes.
 struct World {
     random: Random,
-    law: Exponential,
+    latency: Exponential,
     ids: Vec<Id>,
     delivered: u64,
 }
@@ -44,13 +45,13 @@ impl Node {
         let nodes = self.load.nodes();
         let random = &mut world.random;
         match self.load {
-            Load::Log { .. } => unreachable!("it has no log"),
+            Load::Log { .. } => unreachable!("W5 is not supported"),
             Load::PingPong { .. } => {
                 let to = world.ids[1 - self.me as usize];
                 self.context.emit(Message(n.wrapping_add(1)), to, 0.001);
             }
             Load::Hold { .. } => {
-                let delay = seconds(world.law.ns(random));
+                let delay = seconds(world.latency.ns(random));
                 let to = world.ids[random.other(self.me, nodes) as usize];
                 self.context.emit(Message(n.wrapping_add(1)), to, delay);
             }
@@ -88,7 +89,7 @@ pub fn run(load: Load) -> Sample {
         let mut sim = Simulation::new(1);
         let world = Rc::new(RefCell::new(World {
             random: Random::new(1),
-            law: Exponential::new(),
+            latency: Exponential::new(),
             ids: Vec::new(),
             delivered: 0,
         }));
@@ -110,7 +111,7 @@ pub fn run(load: Load) -> Sample {
     };
     measure(build, |(mut sim, world, nodes)| {
         match load {
-            Load::Log { .. } => unreachable!("it has no log"),
+            Load::Log { .. } => unreachable!("W5 is not supported"),
             Load::PingPong { deliveries } => {
                 nodes[0].borrow_mut().begin();
                 sim.steps(deliveries);
@@ -120,8 +121,8 @@ pub fn run(load: Load) -> Sample {
                 deliveries,
                 ..
             } => {
-                for place in 0..in_flight as usize {
-                    nodes[place % nodes.len()].borrow_mut().begin();
+                for index in 0..in_flight as usize {
+                    nodes[index % nodes.len()].borrow_mut().begin();
                 }
                 sim.steps(deliveries);
             }
@@ -131,9 +132,9 @@ pub fn run(load: Load) -> Sample {
             }
         }
         let deliveries = world.borrow().delivered;
-        Told {
+        RunStats {
             deliveries,
-            ..Told::default()
+            ..RunStats::default()
         }
     })
 }

@@ -1,18 +1,25 @@
-//! One attribute in the place of the nine traits that a payload needs. Authors find it in the prelude of the crate `stormglass`.
+//! The `#[payload]` attribute, which implements all traits that a payload needs. The `stormglass` prelude re-exports
+//! it.
 
 use proc_macro::{TokenStream, TokenTree};
 
-/// Makes a type a payload: something that processes send, name a timer by, write to their disks or say through a port.
+/// Implements the traits required of a message, request, indication, timer ID or disk write.
 ///
-/// It is compared and hashed by its parts, travels by serde, and a trace prints it as RON, the format of scenarios. `#[payload(Display)]`: the type
-/// has a `Display` of its own, which a trace prints instead. `#[payload(Copy)]`: it is small, as the name of a timer has to be.
+/// The attribute derives `Clone`, `Debug`, `PartialEq`, `Eq`, `PartialOrd`, `Ord`, `Hash`, `Serialize` and
+/// `Deserialize`. It also implements `Display`, so that traces show the value in RON, the scenario file format. It
+/// accepts two options:
+///
+/// * `#[payload(Display)]` omits the generated `Display`, so that you can implement it yourself.
+/// * `#[payload(Copy)]` also derives `Copy`, which timer IDs require.
 #[proc_macro_attribute]
 pub fn payload(args: TokenStream, item: TokenStream) -> TokenStream {
     match expand(&args, &item) {
-        Ok(around) => around,
-        Err(why) => {
-            let error = format!("::core::compile_error!({why:?});");
-            error.parse().expect("a literal between known tokens")
+        Ok(expanded) => expanded,
+        Err(message) => {
+            let error = format!("::core::compile_error!({message:?});");
+            error
+                .parse()
+                .expect("the compile_error! invocation should parse")
         }
     }
 }
@@ -26,7 +33,7 @@ fn expand(args: &TokenStream, item: &TokenStream) -> Result<TokenStream, String>
             "," => (),
             other => {
                 return Err(format!(
-                    "`payload` takes `Copy` and `Display`, not `{other}`"
+                    "unknown `payload` option `{other}`: expected `Copy` or `Display`"
                 ));
             }
         }
@@ -35,12 +42,12 @@ fn expand(args: &TokenStream, item: &TokenStream) -> Result<TokenStream, String>
         |token| !matches!(token, TokenTree::Ident(word) if ["struct", "enum"].contains(&word.to_string().as_str())),
     );
     let Some(TokenTree::Ident(name)) = tokens.nth(1) else {
-        return Err("only a struct or an enum can be a payload".to_owned());
+        return Err("`#[payload]` can only be applied to a struct or an enum".to_owned());
     };
     if matches!(tokens.next(), Some(TokenTree::Punct(next)) if next.as_char() == '<') {
         return Err(format!(
-            "`{name}` has parameters: derive `Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize`, and \
-             write a `Display`"
+            "`#[payload]` does not support generic types: for `{name}`, derive `Clone, Debug, PartialEq, Eq, \
+                PartialOrd, Ord, Hash, Serialize, Deserialize` and implement `Display`"
         ));
     }
     let copy = if is_copy { "Copy, " } else { "" };
@@ -57,10 +64,10 @@ fn expand(args: &TokenStream, item: &TokenStream) -> Result<TokenStream, String>
         text.parse::<TokenStream>()
             .map_err(|error| error.to_string())
     };
-    let mut whole = parse(&derived)?;
-    whole.extend(item.clone());
+    let mut output = parse(&derived)?;
+    output.extend(item.clone());
     if !has_display {
-        whole.extend(parse(&display)?);
+        output.extend(parse(&display)?);
     }
-    Ok(whole)
+    Ok(output)
 }

@@ -1,52 +1,48 @@
-//! What has failed before is beside the scenario, in a folder: it is tried first.
+//! Regression check: reruns the minimized failures that earlier searches saved next to the scenario.
 
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use scenarios::format::{Overrides, Scenario, read};
-use scenarios::run::{Options, Verdict, run};
+use scenarios::run::{RunOptions, Verdict, run};
 
-use super::Checked;
+use super::ScenarioCheck;
 use crate::exit::Exit;
 use crate::interrupt;
-use crate::shrink::complain;
+use crate::shrink::report_io_error;
 
-/// What became of the failures that an earlier search has left.
-pub(super) struct Known {
+/// The result of rerunning the known failures.
+pub(super) struct KnownFailures {
     pub(super) exit: Exit,
-    /// So many do not hold now.
-    pub(super) remain: usize,
+    /// Number of known failures that do not pass yet.
+    pub(super) remaining: usize,
 }
 
-impl Known {
-    /// What became of these and of others.
-    pub(super) fn and(self, others: Known) -> Known {
-        Known {
+impl KnownFailures {
+    /// Combines two results.
+    pub(super) fn merge(self, others: KnownFailures) -> KnownFailures {
+        KnownFailures {
             exit: self.exit.worst(others.exit),
-            remain: self.remain + others.remain,
+            remaining: self.remaining + others.remaining,
         }
     }
 }
 
-impl Checked<'_> {
-    /// Reads a failure with the settings that its protocol has in the scenario now: they may be the cure. It keeps its own if those do not
-    /// fit, or are of another protocol.
-    fn as_of_now(&self, path: &str, text: String) -> Option<Scenario> {
-        let (mut sources, registry) = (
-            self.surroundings.sources.clone(),
-            self.surroundings.registry,
-        );
+impl ScenarioCheck<'_> {
+    /// Reads a failure with the scenario's current protocol settings, which may contain the fix. Keeps the saved
+    /// settings if the current ones are incompatible.
+    fn load_with_current_settings(&self, path: &str, text: String) -> Option<Scenario> {
+        let (mut sources, registry) = (self.loader.sources.clone(), self.loader.registry);
         let file = sources.add(path, text);
-        let then = read(&sources, file, &Overrides::default(), registry).scenario?;
+        let saved = read(&sources, file, &Overrides::default(), registry).scenario?;
         let protocol = &self.planned.scenario.protocol_text;
-        if then.protocol_text.split('(').next() != protocol.split('(').next() {
-            return Some(then);
+        if saved.protocol_text.split('(').next() != protocol.split('(').next() {
+            return Some(saved);
         }
         let mut sets = vec![format!("protocol={protocol}")];
-        if self.args.vary_settings {
-            sets.extend(then.sampled_settings(&self.planned.scenario));
-        }
+        // The failure may need settings that `--vary-settings` sampled.
+        sets.extend(saved.sampled_settings(&self.planned.scenario));
         let overrides = Overrides {
             sets: sets
                 .into_iter()
@@ -56,52 +52,54 @@ impl Checked<'_> {
         };
         read(&sources, file, &overrides, registry)
             .scenario
-            .or(Some(then))
+            .or(Some(saved))
     }
 
-    /// Runs what has failed before, and says whether it still does.
-    pub(super) fn known(&self, folder: &Path) -> Known {
-        let mut known = Known {
-            exit: Exit::Held,
-            remain: 0,
+    /// Reruns each known failure and prints its status.
+    pub(super) fn rerun_known_failures(&self, dir: &Path) -> KnownFailures {
+        let mut rerun_known_failures = KnownFailures {
+            exit: Exit::Success,
+            remaining: 0,
         };
-        let entries = match fs::read_dir(folder) {
+        let entries = match fs::read_dir(dir) {
             Ok(entries) => entries,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return known,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return rerun_known_failures,
             Err(error) => {
-                known.exit = complain(self.out, folder, &error);
-                return known;
+                rerun_known_failures.exit = report_io_error(self.out, dir, &error);
+                return rerun_known_failures;
             }
         };
         let paths = entries.filter_map(|entry| Some(entry.ok()?.path()));
         let mut paths: Vec<PathBuf> = paths.collect();
-        paths.retain(|path| path.extension().is_some_and(|ending| ending == "ron"));
+        paths.retain(|path| path.extension().is_some_and(|extension| extension == "ron"));
         paths.sort();
         for path in paths {
-            if interrupt::asked() {
+            if interrupt::is_requested() {
                 break;
             }
             let shown = path.display().to_string();
             let text = match fs::read_to_string(&path) {
                 Ok(text) => text,
                 Err(error) => {
-                    known.exit = known.exit.worst(complain(self.out, &path, &error));
+                    rerun_known_failures.exit = rerun_known_failures
+                        .exit
+                        .worst(report_io_error(self.out, &path, &error));
                     continue;
                 }
             };
             let run = self
-                .as_of_now(&shown, text)
-                .map(|it| run(&it, Options::default()));
-            let (exit, now) = match run.map(|run| run.verdict) {
-                None => (Exit::Usage, "cannot be read any more"),
-                Some(Verdict::Pass) => (Exit::Held, "holds now"),
-                Some(Verdict::Inconclusive) => (Exit::Inconclusive, "is undecided now"),
+                .load_with_current_settings(&shown, text)
+                .map(|it| run(&it, RunOptions::default()));
+            let (exit, status) = match run.map(|run| run.verdict) {
+                None => (Exit::Usage, "is no longer valid"),
+                Some(Verdict::Pass) => (Exit::Success, "passes now"),
+                Some(Verdict::Inconclusive) => (Exit::Inconclusive, "is inconclusive now"),
                 Some(verdict) => (verdict.into(), "still fails"),
             };
-            known.exit = known.exit.worst(exit);
-            known.remain += usize::from(exit != Exit::Held);
-            self.out.answer(format_args!("known  {shown}   {now}\n"));
+            rerun_known_failures.exit = rerun_known_failures.exit.worst(exit);
+            rerun_known_failures.remaining += usize::from(exit != Exit::Success);
+            self.out.print(format_args!("known  {shown}   {status}\n"));
         }
-        known
+        rerun_known_failures
     }
 }

@@ -1,9 +1,9 @@
-//! `stormglass check`: looks for what breaks a promise.
+//! `stormglass check`: searches for failures and shrinks them.
 
-mod effort;
-mod found;
 mod known;
 mod report;
+mod runs_to_failure;
+mod stats;
 mod table;
 
 use std::collections::BTreeSet;
@@ -13,90 +13,97 @@ use std::thread::available_parallelism;
 use std::time::Instant;
 
 use clap::Args;
-use scenarios::format::{ChaosSettings, Scenario, Trace, range};
+use scenarios::format::{ChaosSettings, Scenario, TraceLevel, range};
 use scenarios::registry::Registry;
-use scenarios::run::{Options, Verdict, run};
-use scenarios::search::{Chaos, FaultFamily, Hunt, Runs, Shrunk, Surroundings};
+use scenarios::run::{RunOptions, Verdict, run};
+use scenarios::search::{
+    Chaos, FaultFamily, MinimizedScenario, ScenarioLoader, Search, SearchSeeds,
+};
 use scenarios::sweep::Shard;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
-use crate::args::{Overriding, above_zero, time, whole_number};
+use crate::args::{OverrideArgs, parse_duration, parse_integer, parse_positive};
+use crate::console::{Console, Style};
 use crate::exit::Exit;
 use crate::files;
 use crate::interrupt;
-use crate::out::{Out, Style};
-use crate::plan::{Planned, plan};
+use crate::plan::{PlannedRun, plan};
 use crate::progress::Progress;
 use crate::run::{RunArgs, run_all};
-use crate::screen::NONDETERMINISM_CAUSES;
-use crate::shrink::{RUNS, beside, keep, smaller};
+use crate::run_report::NONDETERMINISM_CAUSES;
+use crate::shrink::{failures_dir, minimize, save_and_run};
 use crate::sweep::shard;
 
-use found::{Group, Seen, together};
-use table::{Line, table};
+use stats::{FailureGroup, SearchStats, group_failures};
+use table::{SummaryRow, table};
 
-/// So many different failures of a scenario are made small.
-const FAILURES_MAX: usize = 8;
-/// A scenario with faults that wait for an event.
-const AIMED: &str = "vote-once";
+/// Maximum number of distinct failures that are shrunk per scenario.
+const MAX_FAILURES: usize = 8;
+/// An example scenario with event-triggered faults.
+const TRIGGER_EXAMPLE: &str = "vote-once";
 
-/// `stormglass check`
+/// Arguments of `stormglass check`.
 #[derive(Clone, Debug, Args)]
 pub struct CheckArgs {
-    /// Scenario files, or folders of them
-    #[arg(required = true, value_name = "FILE|FOLDER")]
+    /// Scenario files or directories
+    #[arg(required = true, value_name = "PATH")]
     pub files: Vec<PathBuf>,
     /// Overrides
     #[command(flatten)]
-    pub overriding: Overriding,
-    /// So many runs of each scenario, each with another seed; `1001..5000` goes on after the first thousand
+    pub overriding: OverrideArgs,
+    /// Number of runs per scenario, or a range of seeds such as `1001..5000`
     #[arg(long, value_name = "N", default_value = "1000", value_parser = seeds)]
-    pub seeds: Runs,
-    /// Search for so long instead: `--for 60s`
-    #[arg(long = "for", value_name = "TIME", value_parser = time, conflicts_with = "seeds")]
-    pub long: Option<Span>,
+    pub seeds: SearchSeeds,
+    /// Search for this duration instead: `--for 60s`
+    #[arg(long = "for", value_name = "TIME", value_parser = parse_duration, conflicts_with = "seeds")]
+    pub long: Option<SimDuration>,
     /// Exit with code 3 if more than this percentage of the runs is inconclusive
     #[arg(long, value_name = "PERCENT", default_value = "25", value_parser = clap::value_parser!(u64).range(0..=100))]
     pub max_inconclusive: u64,
-    /// End the search in each scenario at the first run that fails
+    /// Stop each search at the first failure
     #[arg(long)]
     pub first: bool,
-    /// With `--first`: search so many times, each time with other seeds, and tell how many runs that took (the median)
-    #[arg(long, value_name = "N", requires = "first", value_parser = above_zero)]
+    /// With `--first`: repeat the search with N sets of seeds, and report the median number of runs to the first
+    /// failure
+    #[arg(long, value_name = "N", requires = "first", value_parser = parse_positive)]
     pub searches: Option<usize>,
-    /// Do only this run of the search, and show all of it; every expectation is judged
-    #[arg(long = "run", value_name = "N", value_parser = whole_number::<u64>, conflicts_with_all = ["seeds", "long", "first"])]
+    /// Repeat only this run of the search, check every assertion, and print the full report
+    #[arg(long = "run", value_name = "N", value_parser = parse_integer::<u64>, conflicts_with_all = ["seeds", "long", "first"])]
     pub only: Option<u64>,
-    /// Draw trouble for each run, no more than the protocol claims to bear: all, or some of crashes, restarts, partitions, pauses,
-    /// delays, latecomers, losses, clocks, disks, traitors; in place of `Chaos(..)` in the file
+    /// Inject random faults within the protocol's fault model: all, or a list of crashes, restarts, partitions, pauses,
+    /// delays, latecomers, losses, clocks, disks, traitors; overrides `Chaos(..)` in the file
     #[arg(long, value_name = "FAMILIES", num_args = 0..=1, default_missing_value = "all", value_parser = families)]
-    pub chaos: Option<Families>,
-    /// Draw trouble in which so many nodes may fail in any way, whatever the protocol claims to bear; disks may be lost, and partitions stay
-    #[arg(long, value_name = "N", value_parser = whole_number::<u32>)]
+    pub chaos: Option<FaultFamilies>,
+    /// Exceed the fault model: N nodes may fail arbitrarily, lose their disks or stay partitioned
+    #[arg(long, value_name = "N", value_parser = parse_integer::<u32>)]
     pub faulty: Option<u32>,
     /// Also sample the protocol settings that the scenario does not set, and add random operations to the workload; implies `--chaos`
     #[arg(long)]
     pub vary_settings: bool,
-    /// Do one part of the runs: `3/8`, or `auto` to hear it from Slurm, HyperQueue, Kubernetes, PBS, Grid Engine or MPI
+    /// Run one shard of the search: `3/8`, or `auto` to detect it from Slurm, HyperQueue, Kubernetes, PBS, Grid Engine
+    /// or MPI
     #[arg(long, value_name = "I/N|auto")]
     pub shard: Option<String>,
-    /// How many shards there are, where the engine does not tell
-    #[arg(long, value_name = "N", requires = "shard", value_parser = whole_number::<u32>)]
+    /// Total number of shards, if the scheduler does not provide it
+    #[arg(long, value_name = "N", requires = "shard", value_parser = parse_integer::<u32>)]
     pub shards: Option<u32>,
-    /// So many runs at a time; as many as there are cores if nothing is said
-    #[arg(short, long, value_name = "N", value_parser = above_zero)]
+    /// Number of parallel jobs [default: number of CPUs]
+    #[arg(short, long, value_name = "N", value_parser = parse_positive)]
     pub jobs: Option<usize>,
-    /// Where run folders go, and what is left of failures; if nothing is said, `runs`, and beside the scenario
-    #[arg(short, long, value_name = "DIR")]
+    /// Directory for minimized scenarios [default: the directory of the scenario]
+    #[arg(short = 'o', long = "output", value_name = "DIR")]
     pub out: Option<PathBuf>,
+    /// Directory of the run directories
+    #[arg(long, value_name = "DIR", default_value = "runs")]
+    pub runs: PathBuf,
 }
 
 impl CheckArgs {
-    /// Which trouble is drawn, if any: the command line goes before the file.
-    fn chaos_of(&self, scenario: &Scenario) -> Option<ChaosSettings> {
-        let written = scenario.chaos();
-        let families = match (&self.chaos, written) {
-            (Some(Families(families)), _) | (None, Some(ChaosSettings { families, .. })) => {
+    /// Returns the fault injection settings, if any. The command line overrides the file.
+    fn chaos_settings(&self, scenario: &Scenario) -> Option<ChaosSettings> {
+        let from_file = scenario.chaos();
+        let families = match (&self.chaos, from_file) {
+            (Some(FaultFamilies(families)), _) | (None, Some(ChaosSettings { families, .. })) => {
                 families.clone()
             }
             (None, None) if self.faulty.is_some() || self.vary_settings => {
@@ -104,10 +111,10 @@ impl CheckArgs {
             }
             (None, None) => return None,
         };
-        let faulty = self.faulty.or(written.and_then(|chaos| chaos.faulty));
+        let faulty = self.faulty.or(from_file.and_then(|chaos| chaos.faulty));
         let is_explicit = match &self.chaos {
             Some(_) => families.len() < FaultFamily::ALL.len(),
-            None => written.is_some_and(|chaos| chaos.is_explicit),
+            None => from_file.is_some_and(|chaos| chaos.is_explicit),
         };
         Some(ChaosSettings {
             families,
@@ -117,13 +124,13 @@ impl CheckArgs {
     }
 }
 
-/// Families of trouble.
+/// The fault families that `--chaos` selects.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Families(Vec<FaultFamily>);
+pub struct FaultFamilies(Vec<FaultFamily>);
 
-fn families(text: &str) -> Result<Families, String> {
+fn families(text: &str) -> Result<FaultFamilies, String> {
     if text == "all" {
-        return Ok(Families(
+        return Ok(FaultFamilies(
             FaultFamily::ALL.map(|(_, family)| family).to_vec(),
         ));
     }
@@ -134,102 +141,107 @@ fn families(text: &str) -> Result<Families, String> {
         let names = FaultFamily::ALL.map(|(name, _)| name).join(", ");
         found.map(|(_, family)| *family).ok_or_else(|| {
             let is_file = name.ends_with(".ron");
-            let cure = if is_file {
-                "; write the file before `--chaos`"
+            let hint = if is_file {
+                "; put the file before `--chaos`"
             } else {
                 ""
             };
-            format!("`{name}` is no trouble: all, or some of {names}{cure}")
+            format!("unknown fault family `{name}`: expected all, or some of {names}{hint}")
         })
     };
     let all: Result<Vec<FaultFamily>, String> = text.split(',').map(known).collect();
-    all.map(Families)
+    all.map(FaultFamilies)
 }
 
-fn seeds(text: &str) -> Result<Runs, String> {
+fn seeds(text: &str) -> Result<SearchSeeds, String> {
     let (first, last) = match range(text) {
         Some(ends) => ends,
-        None => (1, whole_number(text)?),
+        None => (1, parse_integer(text)?),
     };
     match first > 0 && first <= last {
-        true => Ok(Runs::all(first, last)),
-        false => Err("seeds are 1000 for 1 to 1000, or 1001..5000".to_owned()),
+        true => Ok(SearchSeeds::all(first, last)),
+        false => Err("expected a count such as 1000, or a range such as 1001..5000".to_owned()),
     }
 }
 
-/// Looks for what breaks scenarios.
-pub fn check(out: Out, registry: &Registry, args: &CheckArgs) -> Exit {
+/// Runs the search for each scenario.
+pub fn check(out: Console, registry: &Registry, args: &CheckArgs) -> Exit {
     let (sources, planned) = match plan(out, registry, &args.files, &args.overriding) {
         Ok(planned) => planned,
         Err(exit) => return exit,
     };
     if planned.is_empty() {
-        let nothing = files::none_in(&args.files);
-        out.complain(format_args!("error: nothing to check: {nothing}"));
-        return Exit::Nothing;
+        let nothing = files::no_scenarios_message(&args.files);
+        out.eprintln(format_args!("error: nothing to check: {nothing}"));
+        return Exit::NothingToRun;
+    }
+    if args.overriding.seed.is_some() {
+        out.eprintln(
+            "warning: `--seed` does not select the runs of a search; use `--seeds` or `--run`",
+        );
     }
     let shard = match shard(args.shard.as_deref(), args.shards) {
         Ok(shard) => shard,
         Err(error) => {
-            out.complain(format_args!("error: {error}"));
+            out.eprintln(format_args!("error: {error}"));
             return Exit::Usage;
         }
     };
     interrupt::listen(false);
-    let mut worst = Exit::Held;
+    let mut worst = Exit::Success;
     let mut lines = Vec::new();
-    for (place, this) in (1..).zip(&planned) {
-        let checked = Checked {
+    for (index, planned_run) in (1..).zip(&planned) {
+        let checked = ScenarioCheck {
             out,
-            surroundings: Surroundings {
+            loader: ScenarioLoader {
                 sources: &sources,
-                path: &this.file,
+                path: &planned_run.file,
                 registry: registry.entries(),
             },
-            planned: this,
-            more_follow: place < planned.len(),
-            chaos: args.chaos_of(&this.scenario),
+            planned: planned_run,
+            more_follow: index < planned.len(),
+            chaos: args.chaos_settings(&planned_run.scenario),
             args,
             shard,
         };
         let (exit, line) = checked.check();
         worst = worst.worst(exit);
         lines.push(line);
-        if interrupt::asked() {
+        if interrupt::is_requested() {
             return Exit::Interrupted;
         }
     }
     if lines.len() > 1 {
-        out.answer(format_args!("\n{}\n", table(lines)));
+        out.print(format_args!("\n{}\n", table(lines)));
     }
-    let has_drawn = planned
+    let injected_faults = planned
         .iter()
-        .any(|this| args.chaos_of(&this.scenario).is_some());
-    let is_in_vain = has_drawn && worst == Exit::Held && args.only.is_none();
-    if is_in_vain && files::in_library(registry, Path::new(AIMED)).is_some() {
+        .any(|planned_run| args.chaos_settings(&planned_run.scenario).is_some());
+    let found_nothing = injected_faults && worst == Exit::Success && args.only.is_none();
+    if found_nothing && files::in_library(registry, Path::new(TRIGGER_EXAMPLE)).is_some() {
         out.note(format_args!(
-            "note: trouble that is drawn seldom hits a rare order of events; faults that wait for an event do, as in `{AIMED}`"
+            "note: random faults rarely hit a specific order of events; event-triggered faults can, as in `{TRIGGER_EXAMPLE}`"
         ));
     }
     worst
 }
 
-/// A scenario that is checked.
-struct Checked<'c> {
-    out: Out,
-    surroundings: Surroundings<'c>,
-    planned: &'c Planned,
-    /// Other scenarios are checked after this one.
+/// The search for one scenario.
+struct ScenarioCheck<'c> {
+    out: Console,
+    loader: ScenarioLoader<'c>,
+    planned: &'c PlannedRun,
+    /// Whether more scenarios follow.
     more_follow: bool,
     chaos: Option<ChaosSettings>,
     args: &'c CheckArgs,
     shard: Shard,
 }
 
-impl Checked<'_> {
-    fn check(&self) -> (Exit, Line) {
+impl ScenarioCheck<'_> {
+    fn check(&self) -> (Exit, SummaryRow) {
         let (out, scenario) = (self.out, &self.planned.scenario);
-        let mut line = Line {
+        let mut line = SummaryRow {
             name: scenario.name.clone(),
             runs: 0,
             first: None,
@@ -247,241 +259,271 @@ impl Checked<'_> {
                 _ => format!("{name}: varying {settings}"),
             });
         }
-        for (family, why) in chaos.iter().flat_map(Chaos::left_out) {
+        for (family, reason) in chaos.iter().flat_map(Chaos::skipped_families) {
             let family = match family {
-                FaultFamily::Crashes => "crashes for good",
+                FaultFamily::Crashes => "permanent crashes",
                 _ => family.name(),
             };
-            out.note(format_args!("{}: no {family}: {why}", scenario.name));
+            out.note(format_args!("{}: no {family}: {reason}", scenario.name));
         }
         if chaos.as_ref().is_some_and(Chaos::is_empty) {
-            out.complain(format_args!(
-                "error: {}: none of this trouble can be drawn here",
+            out.eprintln(format_args!(
+                "error: {}: none of the selected faults applies to this scenario",
                 scenario.name
             ));
-            return (Exit::Nothing, line);
+            return (Exit::NothingToRun, line);
         }
-        let hunt = Hunt {
-            surroundings: self.surroundings,
+        let search = Search {
+            loader: self.loader,
             scenario,
             chaos: chaos.as_ref(),
-            asked: &self.args.overriding.expect,
+            requested: &self.args.overriding.expect,
         };
         if let Some(number) = self.args.only {
-            return (self.show(&hunt, number), line);
+            return (self.show_run(&search, number), line);
         }
-        if !self.is_deterministic(&hunt) {
+        if !self.is_deterministic(&search) {
             return (Exit::Nondeterminism, line);
         }
-        self.tell_what_is_not_judged(&hunt);
-        let mut folder = beside(&self.planned.file, &scenario.name);
-        let mut known = self.known(&folder);
+        self.note_skipped_assertions(&search);
+        let mut dir = failures_dir(&self.planned.file, &scenario.name);
+        let mut known = self.rerun_known_failures(&dir);
         if let Some(out) = &self.args.out {
-            let other = out.join(folder.file_name().unwrap_or_default());
-            if other.canonicalize().ok() != folder.canonicalize().ok() {
-                known = known.and(self.known(&other));
+            let other = out.join(dir.file_name().unwrap_or_default());
+            if other.canonicalize().ok() != dir.canonicalize().ok() {
+                known = known.merge(self.rerun_known_failures(&other));
             }
-            folder = other;
+            dir = other;
         }
-        if interrupt::asked() {
+        if interrupt::is_requested() {
             return (known.exit, line);
         }
-        let seen = self.hunt(&hunt, Instant::now());
-        line.runs = seen.runs;
-        let failed: BTreeSet<u64> = seen
+        let stats = self.run_search(&search, Instant::now());
+        line.runs = stats.runs;
+        let failed: BTreeSet<u64> = stats
             .failures
             .values()
             .flat_map(|found| found.runs.iter().copied())
             .collect();
         (line.first, line.failed) = (failed.first().copied(), failed.len());
-        line.median = self.effort(&hunt, line.first);
-        out.answer(self.summary(&seen));
+        line.median = self.median_runs_to_failure(&search, line.first);
+        out.print(self.summary(&stats));
         if let Some(median) = &line.median {
-            out.answer(format_args!(
-                "  runs until something breaks: {median} (median)\n"
+            out.print(format_args!(
+                "  runs until the first failure: {median} (median)\n"
             ));
         }
-        if seen.failures.is_empty() {
-            return (self.nothing_broke(&hunt, &seen, &known), line);
+        if stats.failures.is_empty() {
+            return (self.report_no_failure(&search, &stats, &known), line);
         }
-        let exit = self.failures(&hunt, seen, &folder, &mut line);
+        let exit = self.report_failures(&search, stats, &dir, &mut line);
         (exit.worst(known.exit), line)
     }
 
     /// Repeats one run of the search, and reports it if the two executions differ.
-    fn is_deterministic(&self, hunt: &Hunt<'_>) -> bool {
-        let Some(mut scenario) = hunt.scenario(self.args.seeds.first) else {
+    fn is_deterministic(&self, search: &Search<'_>) -> bool {
+        let Some(mut scenario) = search.scenario(self.args.seeds.first) else {
             return true;
         };
-        scenario.trace = Trace::Off;
-        let options = Options {
-            twice: true,
-            without_reasons: true,
-            ..Options::default()
+        scenario.trace = TraceLevel::Off;
+        let options = RunOptions {
+            check_determinism: true,
+            skip_explanations: true,
+            ..RunOptions::default()
         };
         if run(&scenario, options).verdict != Verdict::Nondeterministic {
             return true;
         }
-        self.out.answer(format_args!(
+        self.out.print(format_args!(
             "{}   {}: two runs with the same seed differ, so failures could not be reproduced\n  {NONDETERMINISM_CAUSES}\n{}",
-            self.out.style(Style::Bad, "NONDETERMINISM"),
+            self.out.style(Style::Failure, "NONDETERMINISM"),
             scenario.name,
-            self.again(self.args.seeds.first)
+            self.reproduce_line(self.args.seeds.first)
         ));
         false
     }
 
-    /// Shrinks each different failure, keeps it in `folder` and reports it, the smallest first.
-    fn failures(&self, hunt: &Hunt<'_>, seen: Seen, folder: &Path, line: &mut Line) -> Exit {
+    /// Shrinks, saves and reports each distinct failure, the smallest first.
+    fn report_failures(
+        &self,
+        search: &Search<'_>,
+        stats: SearchStats,
+        dir: &Path,
+        line: &mut SummaryRow,
+    ) -> Exit {
         let (out, mut exit) = (self.out, Exit::Violated);
-        let groups = together(seen.failures);
-        let more = groups.len().saturating_sub(FAILURES_MAX);
-        let all = groups.len().min(FAILURES_MAX);
+        let groups = group_failures(stats.failures);
+        let more = groups.len().saturating_sub(MAX_FAILURES);
+        let all = groups.len().min(MAX_FAILURES);
         let groups = (1..=all).zip(groups);
         let mut groups: Vec<_> = groups
-            .map(|(place, group)| (self.shrink(hunt, &group, place, all), group))
+            .map(|(index, group)| (self.shrink(search, &group, index, all), group))
             .collect();
         groups.sort_by_key(|(shrunk, _)| shrunk.as_ref().map_or(u64::MAX, |it| it.deliveries));
-        for (place, (shrunk, mut group)) in (1..).zip(groups) {
+        for (index, (shrunk, mut group)) in (1..).zip(groups) {
             let Some(shrunk) = shrunk else {
-                let (told, again) = (group.found.told(seen.runs), self.again(group.found.first()));
-                out.answer(format_args!("\n{told}: {}\n{again}", group.failure.promise));
-                self.others(&group, seen.runs);
+                let (reported, reproduce) = (
+                    group.occurrences.summary(stats.runs),
+                    self.reproduce_line(group.occurrences.first()),
+                );
+                out.print(format_args!(
+                    "\n{reported}: {}\n{reproduce}",
+                    group.failure.property
+                ));
+                self.report_related_failures(&group, stats.runs);
                 continue;
             };
-            group.stands_for_all(&shrunk.failure);
-            let told = group.found.told(seen.runs);
-            let small = match shrunk.is_small {
-                true => "made small",
-                false => "made smaller",
+            group.set_representative(&shrunk.failure);
+            let reported = group.occurrences.summary(stats.runs);
+            let label = match shrunk.is_minimal {
+                true => "minimized",
+                false => "partly minimized",
             };
-            out.answer(format_args!("\n{told}, {small}:\n"));
+            out.print(format_args!("\n{reported}, {label}:\n"));
             let args = RunArgs {
-                more_follow: self.more_follow || place < all,
-                ..RunArgs::to(self.runs())
+                more_follow: self.more_follow || index < all,
+                ..RunArgs::with_runs_dir(self.runs_dir())
             };
-            exit = exit.worst(keep(out, self.surroundings, folder, &shrunk, &args));
-            self.others(&group, seen.runs);
+            exit = exit.worst(save_and_run(out, self.loader, dir, &shrunk, &args));
+            self.report_related_failures(&group, stats.runs);
             line.smallest
-                .get_or_insert((shrunk.failure.promise, shrunk.deliveries));
+                .get_or_insert((shrunk.failure.property, shrunk.deliveries));
         }
         if more > 0 {
-            out.answer(format_args!("\n{more} more different failures\n"));
+            out.print(format_args!("\n{more} more distinct failures\n"));
         }
         exit
     }
 
-    /// Shrinks the failure that has this place among all; none after Ctrl-C.
-    fn shrink(&self, hunt: &Hunt<'_>, group: &Group, place: usize, all: usize) -> Option<Shrunk> {
-        if interrupt::asked() {
+    /// Shrinks one group of failures. Returns `None` after Ctrl-C.
+    fn shrink(
+        &self,
+        search: &Search<'_>,
+        group: &FailureGroup,
+        index: usize,
+        all: usize,
+    ) -> Option<MinimizedScenario> {
+        if interrupt::is_requested() {
             return None;
         }
-        let best = group.best().into_iter();
-        let scenarios = best
-            .filter_map(|(seed, failure)| Some((hunt.scenario_to_shrink(seed, failure)?, failure)));
+        let best = group.shrink_candidates().into_iter();
+        let scenarios = best.filter_map(|(seed, failure)| {
+            Some((search.scenario_to_shrink(seed, failure)?, failure))
+        });
         let scenarios: Vec<_> = scenarios.collect();
-        let promise = &group.failure.promise;
-        let what = match all {
-            1 => format!("making {promise} small"),
-            _ => format!("making {promise} small ({place} of {all})"),
+        let property = &group.failure.property;
+        let message = match all {
+            1 => format!("shrinking {property}"),
+            _ => format!("shrinking {property} ({index} of {all})"),
         };
-        smaller(self.surroundings, &scenarios, self.jobs(), self.out, &what)
+        minimize(self.loader, &scenarios, self.jobs(), self.out, &message)
     }
 
-    /// Does one run of the search, and leaves everything of it.
-    fn show(&self, hunt: &Hunt<'_>, number: u64) -> Exit {
-        let Some(scenario) = hunt.scenario(number) else {
-            self.out.complain(format_args!(
-                "error: there is no run {number}: its trouble would make no sense"
+    /// Repeats one run of the search, with a full report and a run directory.
+    fn show_run(&self, search: &Search<'_>, number: u64) -> Exit {
+        let Some(scenario) = search.scenario(number) else {
+            self.out.eprintln(format_args!(
+                "error: run {number} does not exist: its faults conflict"
             ));
             return Exit::Usage;
         };
-        let mut sources = self.surroundings.sources.clone();
-        let (path, registry) = (self.surroundings.path, self.surroundings.registry);
-        let Some(mut planned) = Planned::of_text(&mut sources, path, scenario.resolved(), registry)
+        let mut sources = self.loader.sources.clone();
+        let (path, registry) = (self.loader.path, self.loader.registry);
+        let Some(mut planned) =
+            PlannedRun::from_text(&mut sources, path, scenario.resolved(), registry)
         else {
-            self.out
-                .complain(format_args!("error: run {number} cannot be read back"));
+            self.out.eprintln(format_args!(
+                "error: cannot parse the scenario of run {number}"
+            ));
             return Exit::Internal;
         };
-        let again = self.again(number);
-        planned.again = again
-            .strip_prefix("again  ")
-            .map(|again| again.trim_end().to_owned());
-        run_all(self.out, &RunArgs::to(self.runs()), &sources, &[planned])
+        let reproduce = self.reproduce_line(number);
+        planned.reproduce_command = reproduce
+            .strip_prefix("reproduce  ")
+            .map(|reproduce| reproduce.trim_end().to_owned());
+        run_all(
+            self.out,
+            &RunArgs::with_runs_dir(self.runs_dir()),
+            &sources,
+            &[planned],
+        )
     }
 
-    /// Where run folders go.
-    fn runs(&self) -> &Path {
-        self.args.out.as_deref().unwrap_or(Path::new(RUNS))
+    /// Returns the directory of the run directories.
+    fn runs_dir(&self) -> &Path {
+        &self.args.runs
     }
 
     fn jobs(&self) -> usize {
-        self.args.jobs.unwrap_or_else(cores)
+        self.args.jobs.unwrap_or_else(cpu_count)
     }
 
-    fn hunt(&self, hunt: &Hunt<'_>, started: Instant) -> Seen {
+    fn run_search(&self, search: &Search<'_>, started: Instant) -> SearchStats {
         let (out, name) = (self.out, &self.planned.scenario.name);
-        let until = self.args.long.map(|long| u128::from(long.as_nanos()));
+        let until = self
+            .args
+            .long
+            .map(|duration| u128::from(duration.as_nanos()));
         let runs = match until {
-            Some(_) => Runs::all(1, u64::MAX),
+            Some(_) => SearchSeeds::all(1, u64::MAX),
             None => self.args.seeds,
         };
-        let runs = Runs {
+        let runs = SearchSeeds {
             shard: self.shard,
             ..runs
         };
         let mut progress = match until {
-            Some(_) => Progress::endless(out.is_quiet()),
+            Some(_) => Progress::unbounded(out.is_quiet()),
             None => {
                 let count = usize::try_from(runs.count()).unwrap_or(usize::MAX);
                 Progress::new(count, out.is_quiet())
             }
         };
-        progress.now(name);
-        let mut seen = Seen::default();
-        let mut told = BTreeSet::new();
+        progress.set_message(name);
+        let mut stats = SearchStats::default();
+        let mut reported = BTreeSet::new();
         let is_over = || until.is_some_and(|until| started.elapsed().as_nanos() >= until);
-        let go_on = || match is_over() {
+        let should_continue = || match is_over() {
             true => ControlFlow::Break(()),
-            false => interrupt::progress(),
+            false => interrupt::poll(),
         };
-        let senseless = hunt.hunt(runs, self.jobs(), &go_on, &mut |tried| {
-            seen.runs += 1;
-            seen.undecided += u64::from(tried.undecided.is_some());
-            let open = tried.undecided.map(|undecided| (tried.seed, undecided));
-            seen.open = seen.open.take().or(open);
-            seen.marks.extend(tried.marks);
-            seen.reached.extend(tried.reached);
-            match &mut seen.idle {
-                Some(idle) => idle.retain(|fault| tried.idle.contains(fault)),
-                None => seen.idle = Some(tried.idle),
+        let skipped = search.run(runs, self.jobs(), &should_continue, &mut |trial| {
+            stats.runs += 1;
+            stats.inconclusive += u64::from(trial.inconclusive.is_some());
+            let inconclusive = trial.inconclusive.map(|reason| (trial.seed, reason));
+            stats.first_inconclusive = stats.first_inconclusive.take().or(inconclusive);
+            stats.marks.extend(trial.marks);
+            stats.reached_goals.extend(trial.reached_goals);
+            match &mut stats.unfired_faults {
+                Some(unfired) => unfired.retain(|fault| trial.unfired_faults.contains(fault)),
+                None => stats.unfired_faults = Some(trial.unfired_faults),
             }
-            for (before, failure) in tried.failures.into_iter().enumerate() {
-                if told.insert(failure.promise.clone()) {
-                    let (run, promise) = (tried.seed, &failure.promise);
-                    progress
-                        .around(|| out.note(format_args!("{name}: run {run} breaks {promise}")));
+            for (before, failure) in trial.failures.into_iter().enumerate() {
+                if reported.insert(failure.property.clone()) {
+                    let (run, property) = (trial.seed, &failure.property);
+                    progress.suspend(|| {
+                        out.note(format_args!("{name}: run {run} violates {property}"))
+                    });
                 }
-                let found = seen.failures.entry(failure).or_default();
-                found.runs.push(tried.seed);
-                found.before += before;
-                found.best.push((tried.length, tried.seed));
-                found.best.sort();
-                found.best.truncate(found::BEST);
+                let found = stats.failures.entry(failure).or_default();
+                found.runs.push(trial.seed);
+                found.preceding_failures += before;
+                found.earliest.push((trial.events_to_failure, trial.seed));
+                found.earliest.sort();
+                found.earliest.truncate(stats::MAX_SHRINK_CANDIDATES);
             }
-            progress.done();
-            match self.args.first && !seen.failures.is_empty() {
+            progress.increment();
+            match self.args.first && !stats.failures.is_empty() {
                 true => ControlFlow::Break(()),
-                false => go_on(),
+                false => should_continue(),
             }
         });
-        seen.senseless = senseless;
+        stats.skipped = skipped;
         progress.finish();
-        seen
+        stats
     }
 }
 
-fn cores() -> usize {
+fn cpu_count() -> usize {
     available_parallelism().map_or(1, usize::from)
 }

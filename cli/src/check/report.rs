@@ -1,91 +1,95 @@
-//! What a search says of itself: how many runs there were, what broke, what was never reached, and how to repeat a run.
+//! The report of a search: run counts, coverage, the verdict and the commands that reproduce a run.
 
 use std::fmt::Write;
 
-use scenarios::search::{FaultFamily, Hunt};
+use scenarios::search::{FaultFamily, Search};
 
-use super::found::{Group, Seen};
-use super::known::Known;
-use super::{Checked, Families};
+use super::known::KnownFailures;
+use super::stats::{FailureGroup, SearchStats};
+use super::{FaultFamilies, ScenarioCheck};
+use crate::console::Style;
 use crate::exit::Exit;
 use crate::interrupt;
-use crate::out::Style;
-use crate::plan::{self, Planned};
+use crate::plan::{self, PlannedRun};
 
-impl Checked<'_> {
-    /// How many runs there were, and what they left open.
-    pub(super) fn summary(&self, seen: &Seen) -> String {
-        let name = self.out.style(Style::Strong, &self.planned.scenario.name);
-        let trouble = match self.chaos {
+impl ScenarioCheck<'_> {
+    /// Summarizes the number of runs, the inconclusive ones, and the marks and faults that never occurred.
+    pub(super) fn summary(&self, stats: &SearchStats) -> String {
+        let name = self.out.style(Style::Bold, &self.planned.scenario.name);
+        let faults = match self.chaos {
             Some(_) if self.args.vary_settings => " with random faults and settings",
-            Some(_) => ", each with other trouble",
+            Some(_) => " with random faults",
             None => "",
         };
-        let (runs, inconclusive) = (seen.runs, seen.undecided);
+        let (runs, inconclusive) = (stats.runs, stats.inconclusive);
         let percent = (100 * inconclusive).div_ceil(runs.max(1));
         let mut text =
-            format!("{name}   {runs} runs{trouble}, {inconclusive} inconclusive ({percent}%)");
+            format!("{name}   {runs} runs{faults}, {inconclusive} inconclusive ({percent}%)");
         // Writing to a String cannot fail.
-        if seen.senseless > 0 {
+        if stats.skipped > 0 {
             let _ = write!(
                 text,
-                "; {} more were left out, as their faults cannot go together",
-                seen.senseless
+                "; {} more were skipped because their faults conflict",
+                stats.skipped
             );
         }
         text.push('\n');
-        if let Some((run, why)) = &seen.open {
-            let again = self.again(*run);
-            let _ = writeln!(text, "  inconclusive in run {run}: {why}");
-            let _ = write!(text, "  {again}");
+        if let Some((run, reason)) = &stats.first_inconclusive {
+            let reproduce_line = self.reproduce_line(*run);
+            let _ = writeln!(text, "  inconclusive in run {run}: {reason}");
+            let _ = write!(text, "  {reproduce_line}");
         }
-        let unreached = self.unreached(seen);
-        if !unreached.is_empty() {
-            let _ = writeln!(text, "  never reached: {}", unreached.join(", "));
+        let unreached_marks = self.unreached_marks(stats);
+        if !unreached_marks.is_empty() {
+            let _ = writeln!(text, "  never reached: {}", unreached_marks.join(", "));
         }
-        if let Some(idle) = seen.idle.as_deref().filter(|idle| !idle.is_empty()) {
-            let _ = writeln!(text, "  never fired: {}", idle.join(", "));
+        if let Some(unfired) = stats
+            .unfired_faults
+            .as_deref()
+            .filter(|unfired| !unfired.is_empty())
+        {
+            let _ = writeln!(text, "  never fired: {}", unfired.join(", "));
         }
         text
     }
 
-    /// Figures were said of the scenario as it is written: with other trouble they are others. Some promises are kept without it only.
-    pub(super) fn tell_what_is_not_judged(&self, hunt: &Hunt<'_>) {
+    /// Prints a note about assertions that the search skips: metrics, and properties that hold only without faults.
+    pub(super) fn note_skipped_assertions(&self, search: &Search<'_>) {
         let scenario = &self.planned.scenario;
-        let mut left_out = scenario
+        let mut skipped = scenario
             .expect
             .iter()
-            .filter(|it| it.is_asked() && !hunt.checks(it));
-        if let Some(first) = left_out.next() {
+            .filter(|it| it.is_enabled() && !search.checks(it));
+        if let Some(first) = skipped.next() {
             let (name, text) = (&scenario.name, &first.text);
-            let others = match left_out.count() {
+            let others = match skipped.count() {
                 0 => String::new(),
                 n => format!(" and {n} more"),
             };
             self.out.note(format_args!(
-                "{name}: `{text}`{others} not judged, as trouble may change that; `--expect '{text}'` asks for it all the same"
+                "{name}: `{text}`{others} not checked under random faults; `--expect '{text}'` checks it anyway"
             ));
         }
     }
 
     /// Returns the reason why a search without failures is not a pass, if there is one.
-    fn why_inconclusive(&self, hunt: &Hunt<'_>, seen: &Seen) -> Option<String> {
+    fn inconclusive_reason(&self, search: &Search<'_>, stats: &SearchStats) -> Option<String> {
         let limit = self.args.max_inconclusive;
-        let mut goals = hunt.goals().into_iter();
-        Some(if interrupt::asked() {
+        let mut goals = search.goals().into_iter();
+        Some(if interrupt::is_requested() {
             "the search was interrupted".to_owned()
-        } else if seen.runs == 0 {
+        } else if stats.runs == 0 {
             "no run was executed".to_owned()
-        } else if !hunt.scenario.expect.iter().any(|it| hunt.checks(it)) {
+        } else if !search.scenario.expect.iter().any(|it| search.checks(it)) {
             "no assertion was checked; add one with `--expect`".to_owned()
-        } else if seen.undecided == seen.runs {
+        } else if stats.inconclusive == stats.runs {
             "every run was inconclusive".to_owned()
-        } else if 100 * seen.undecided > limit * seen.runs {
+        } else if 100 * stats.inconclusive > limit * stats.runs {
             format!(
                 "more than {limit}% of the runs were inconclusive (`--max-inconclusive` sets the limit)"
             )
         } else {
-            let goal = goals.find(|goal| !seen.reached.contains(*goal))?;
+            let goal = goals.find(|goal| !stats.reached_goals.contains(*goal))?;
             match goal.contains("sometimes") {
                 true => format!("no run satisfied `{goal}`"),
                 false => format!("no run had the expected violation of `{goal}`"),
@@ -94,55 +98,63 @@ impl Checked<'_> {
     }
 
     /// Prints the verdict of a search that found no failure.
-    pub(super) fn nothing_broke(&self, hunt: &Hunt<'_>, seen: &Seen, known: &Known) -> Exit {
+    pub(super) fn report_no_failure(
+        &self,
+        search: &Search<'_>,
+        stats: &SearchStats,
+        known: &KnownFailures,
+    ) -> Exit {
         let out = self.out;
-        let inconclusive = self.why_inconclusive(hunt, seen);
+        let inconclusive = self.inconclusive_reason(search, stats);
         let exit = match inconclusive {
             Some(_) => Exit::Inconclusive.worst(known.exit),
             None => known.exit,
         };
-        if known.remain > 0 {
-            let fail = out.style(Style::Bad, "FAIL");
-            let remain = match known.remain {
-                1 => "1 known failure remains: delete its file if it is no longer meant".to_owned(),
-                n => format!(
-                    "{n} known failures remain: delete their files if they are no longer meant"
-                ),
+        if known.remaining > 0 {
+            let fail = out.style(Style::Failure, "FAIL");
+            let remaining = match known.remaining {
+                1 => "1 known failure remains; delete its file if it is obsolete".to_owned(),
+                n => format!("{n} known failures remain; delete their files if they are obsolete"),
             };
-            out.answer(format_args!("{fail}   nothing new broke, but {remain}\n"));
-        } else if let Some(why) = inconclusive {
-            let unsure = out.style(Style::Unsure, "INCONCLUSIVE");
-            out.answer(format_args!("{unsure}   no failure found, but {why}\n"));
-        } else if exit != Exit::Held {
-            let unsure = out.style(Style::Unsure, "INCONCLUSIVE");
-            out.answer(format_args!(
-                "{unsure}   no failure found, but the known failures could not be read\n"
+            out.print(format_args!(
+                "{fail}   no new failure found, but {remaining}\n"
+            ));
+        } else if let Some(reason) = inconclusive {
+            let label = out.style(Style::Warning, "INCONCLUSIVE");
+            out.print(format_args!("{label}   no failure found, but {reason}\n"));
+        } else if exit != Exit::Success {
+            let label = out.style(Style::Warning, "INCONCLUSIVE");
+            out.print(format_args!(
+                "{label}   no failure found, but the known failures could not be read\n"
             ));
         } else {
-            let pass = out.style(Style::Good, "PASS");
-            let meant = match &self.planned.scenario.expect_violation[..] {
+            let pass = out.style(Style::Success, "PASS");
+            let expected = match &self.planned.scenario.expect_violation[..] {
                 [] => String::new(),
-                meant => format!(", apart from what is meant to: {}", meant.join(", ")),
+                expected => format!(
+                    ", apart from the expected violations: {}",
+                    expected.join(", ")
+                ),
             };
-            out.answer(format_args!("{pass}   nothing broke{meant}\n"));
+            out.print(format_args!("{pass}   no failure found{expected}\n"));
         }
         exit
     }
 
-    /// The failures that were only where this one was.
-    pub(super) fn others(&self, group: &Group, runs: u64) {
-        for (failure, found) in &group.others {
-            let (promise, told) = (&failure.promise, found.told(runs));
-            self.out.answer(format_args!(
-                "broken in the same runs   {promise}, {told}\n"
+    /// Lists the failures that occurred only together with this one.
+    pub(super) fn report_related_failures(&self, group: &FailureGroup, runs: u64) {
+        for (failure, occurrences) in &group.others {
+            let (property, summary) = (&failure.property, occurrences.summary(runs));
+            self.out.print(format_args!(
+                "also violated in these runs   {property}, {summary}\n"
             ));
         }
     }
 
-    /// The command that repeats a run of the search, as a line.
-    pub(super) fn again(&self, run: u64) -> String {
+    /// Returns the footer line with the command that reproduces a run of the search.
+    pub(super) fn reproduce_line(&self, run: u64) -> String {
         let program = plan::program();
-        let Planned {
+        let PlannedRun {
             file,
             variant,
             scenario,
@@ -150,41 +162,48 @@ impl Checked<'_> {
         } = self.planned;
         let overriding = &self.args.overriding;
         if self.chaos.is_none() {
-            let words = plan::words_of(file, variant.as_deref(), run, overriding);
-            return format!("again  {program} run {}\n", plan::command(&words));
+            let arguments = plan::arguments_for(file, variant.as_deref(), run, overriding);
+            return format!(
+                "reproduce  {program} run {}\n",
+                plan::shell_join(&arguments)
+            );
         }
-        let mut words = plan::words_of(file, variant.as_deref(), scenario.seed, overriding);
+        let mut arguments =
+            plan::arguments_for(file, variant.as_deref(), scenario.seed, overriding);
         if overriding.seed.is_none()
-            && let Some(seed) = words.iter().position(|word| word == "--seed")
+            && let Some(seed) = arguments.iter().position(|word| word == "--seed")
         {
-            words.drain(seed..seed + 2);
+            arguments.drain(seed..seed + 2);
         }
-        if let Some(Families(families)) = &self.args.chaos {
+        if let Some(FaultFamilies(families)) = &self.args.chaos {
             let families: Vec<&str> = families.iter().map(|family| family.name()).collect();
             let families = match families.len() == FaultFamily::ALL.len() {
                 true => "all".to_owned(),
                 false => families.join(","),
             };
-            words.extend(["--chaos".to_owned(), families]);
+            arguments.extend(["--chaos".to_owned(), families]);
         }
         if let Some(faulty) = self.args.faulty {
-            words.extend(["--faulty".to_owned(), faulty.to_string()]);
+            arguments.extend(["--faulty".to_owned(), faulty.to_string()]);
         }
         if self.args.vary_settings {
-            words.push("--vary-settings".to_owned());
+            arguments.push("--vary-settings".to_owned());
         }
-        words.extend(["--run".to_owned(), run.to_string()]);
-        format!("again  {program} check {}\n", plan::command(&words))
+        arguments.extend(["--run".to_owned(), run.to_string()]);
+        format!(
+            "reproduce  {program} check {}\n",
+            plan::shell_join(&arguments)
+        )
     }
 
-    /// The marks of the protocol itself that no run has left.
-    fn unreached(&self, seen: &Seen) -> Vec<&'static str> {
+    /// Returns the protocol's marks that no run recorded.
+    fn unreached_marks(&self, stats: &SearchStats) -> Vec<&'static str> {
         let text = &self.planned.scenario.protocol_text;
         let name = text.split('(').next().unwrap_or_default();
-        let mut entries = self.surroundings.registry.iter();
-        let entry = entries.find(|entry| entry.about().name == name);
+        let mut entries = self.loader.registry.iter();
+        let entry = entries.find(|entry| entry.info().name == name);
         let marks = entry.map_or(&[][..], |entry| entry.marks()).iter();
         let names = marks.map(|mark| mark.name);
-        names.filter(|name| !seen.marks.contains(name)).collect()
+        names.filter(|name| !stats.marks.contains(name)).collect()
     }
 }

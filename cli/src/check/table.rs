@@ -1,49 +1,49 @@
-//! The table of a search in several scenarios: a line each.
+//! The summary table of a search over several scenarios.
 
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 
-/// What came of a search, in a line of its table.
-pub(super) struct Line {
+/// One row of the table.
+pub(super) struct SummaryRow {
     pub(super) name: String,
     pub(super) runs: u64,
-    /// The first failure: in which run.
+    /// Number of the first failing run.
     pub(super) first: Option<u64>,
-    /// How many runs a search takes until something breaks, in the middle of several.
+    /// Median number of runs until the first failure.
     pub(super) median: Option<String>,
-    /// In how many something broke.
+    /// Number of failing runs.
     pub(super) failed: usize,
-    /// The smallest: what it breaks, and how many messages arrive for that.
+    /// The violated property and the message count of the smallest failure.
     pub(super) smallest: Option<(String, u64)>,
 }
 
-/// The lines of all scenarios.
-pub(super) fn table(lines: Vec<Line>) -> String {
+/// Formats the table.
+pub(super) fn table(summaries: Vec<SummaryRow>) -> String {
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
     table.set_content_arrangement(ContentArrangement::Disabled);
-    let has_median = lines.iter().any(|line| line.median.is_some());
-    let mut header = vec!["scenario", "runs", "fail", "first", "messages", "breaks"];
+    let has_median = summaries.iter().any(|summary| summary.median.is_some());
+    let mut header = vec!["scenario", "runs", "fail", "first", "messages", "violates"];
     if has_median {
         header.insert(4, "median");
     }
-    let numbers = header.len() - 2;
+    let numeric_columns = header.len() - 2;
     table.set_header(header);
-    for line in lines {
-        let (breaks, messages) = line.smallest.unzip();
+    for summary in summaries {
+        let (property, messages) = summary.smallest.unzip();
         let mut row = vec![
-            line.name,
-            line.runs.to_string(),
-            line.failed.to_string(),
-            line.first.map_or("-".to_owned(), |run| run.to_string()),
+            summary.name,
+            summary.runs.to_string(),
+            summary.failed.to_string(),
+            summary.first.map_or("-".to_owned(), |run| run.to_string()),
             messages.map_or("-".to_owned(), |messages: u64| messages.to_string()),
-            breaks.unwrap_or_default(),
+            property.unwrap_or_default(),
         ];
         if has_median {
-            row.insert(4, line.median.unwrap_or_default());
+            row.insert(4, summary.median.unwrap_or_default());
         }
         table.add_row(row);
     }
-    for column in 1..=numbers {
+    for column in 1..=numeric_columns {
         if let Some(column) = table.column_mut(column) {
             column.set_cell_alignment(CellAlignment::Right);
         }

@@ -1,4 +1,4 @@
-//! `stormglass new`: a commented scenario, ready to run, or a crate with a protocol of its own.
+//! `stormglass new`: creates a scenario or a protocol crate from a template.
 
 mod protocol;
 mod scenario;
@@ -6,46 +6,46 @@ mod scenario;
 use clap::Subcommand;
 use scenarios::registry::Registry;
 
+use crate::console::Console;
 use crate::exit::Exit;
-use crate::out::Out;
 
-/// `stormglass new`
+/// Subcommands of `stormglass new`.
 #[derive(Debug, Subcommand)]
-pub enum New {
-    /// A commented scenario, ready to run, or a copy of one that is inside the program
+pub enum NewCommand {
+    /// Create a commented scenario, or copy a built-in one
     Scenario {
-        /// Its name; the file is NAME.ron
+        /// Scenario name; the file is NAME.ron
         #[arg(required_unless_present = "from")]
         name: Option<String>,
-        /// The protocol
+        /// Protocol to use
         #[arg(long, default_value = "EagerMulticast")]
         protocol: String,
-        /// Copy this one, with the files that it names: `stormglass list scenarios` prints all
-        #[arg(long, value_name = "SCENARIO", conflicts_with = "protocol")]
+        /// Copy this built-in scenario and its data files; see `stormglass list scenarios`
+        #[arg(long = "copy", value_name = "SCENARIO", conflicts_with = "protocol")]
         from: Option<String>,
     },
-    /// A crate with a small protocol, a scenario and a test
+    /// Create a crate with a small protocol, a scenario and a test
     Protocol {
-        /// Its name, such as `token-ring`; the crate is written into a new folder of this name
+        /// Name of the crate and of its new directory, such as `token-ring`
         name: String,
-        /// Where Stormglass is: a folder or a Git repository; otherwise the checkout around this folder or this program
+        /// Path or Git URL of Stormglass [default: the checkout that contains the current directory or this program]
         #[arg(long, value_name = "PATH|GIT")]
         stormglass: Option<String>,
     },
 }
 
-/// Writes the start of something new; never over a file that is there.
-pub fn new(out: Out, registry: &Registry, what: &New) -> Exit {
-    match what {
-        New::Scenario {
+/// Creates the files. Never overwrites an existing file.
+pub fn new(out: Console, registry: &Registry, command: &NewCommand) -> Exit {
+    match command {
+        NewCommand::Scenario {
             name,
             from: Some(from),
             ..
         } => scenario::copy(out, registry, name.as_deref(), from),
-        New::Scenario { name, protocol, .. } => {
+        NewCommand::Scenario { name, protocol, .. } => {
             scenario::template(out, registry, name.as_deref().unwrap_or_default(), protocol)
         }
-        New::Protocol { name, stormglass } => {
+        NewCommand::Protocol { name, stormglass } => {
             protocol::protocol(out, registry, name, stormglass.as_deref())
         }
     }

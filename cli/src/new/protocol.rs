@@ -1,4 +1,4 @@
-//! `stormglass new protocol`: a crate with a small protocol, its scenario and a test, which builds, runs and passes.
+//! `stormglass new protocol`: generates a crate with a protocol, a scenario and a passing test.
 
 use std::env;
 use std::fs;
@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use scenarios::registry::Registry;
 
+use crate::console::Console;
 use crate::exit::Exit;
-use crate::out::Out;
 
 /// A file of the crate `cli/template`.
 macro_rules! template {
@@ -28,115 +28,117 @@ const FILES: [(&str, &str); 8] = [
     template!("tests/snapshots/scenarios__crate0.no-relay.snap"),
 ];
 
-/// Writes the crate `name` into a new folder. `source` is a folder or a Git repository with Stormglass.
-pub fn protocol(out: Out, registry: &Registry, name: &str, source: Option<&str>) -> Exit {
-    let Some(names) = Names::of(name) else {
-        out.complain(format_args!(
-            "error: `{name}` cannot be the name of a crate with a protocol: use small letters, digits and `-`, with a letter first, \
-             such as `token-ring`"
+/// Writes the crate `name` into a new directory. `source` is the path or Git URL of Stormglass.
+pub fn protocol(out: Console, registry: &Registry, name: &str, source: Option<&str>) -> Exit {
+    let Some(names) = CrateNames::new(name) else {
+        out.eprintln(format_args!(
+            "error: `{name}` is not a valid crate name: use lowercase letters, digits and `-`, starting with a \
+                letter, such as `token-ring`"
         ));
         return Exit::Usage;
     };
-    let mut known = registry.entries().iter().map(|entry| entry.about().name);
+    let mut known = registry.entries().iter().map(|entry| entry.info().name);
     if known.any(|known| known == names.protocol) {
-        out.complain(format_args!(
-            "error: there is a protocol `{}` already; take another name, such as `my-{name}`",
+        out.eprintln(format_args!(
+            "error: the protocol `{}` already exists; choose another name, such as `my-{name}`",
             names.protocol
         ));
         return Exit::Usage;
     }
     let (found, missing) = match source {
-        Some(said) => (Source::of(said), format!("`{said}` is no folder with it")),
+        Some(location) => (
+            DependencySource::parse(location),
+            format!("`{location}` is not a checkout"),
+        ),
         None => {
-            let missing = "there is no checkout around this folder or this program";
-            (checkout(), missing.to_owned())
+            let missing = "neither the current directory nor this program is inside a checkout";
+            (find_checkout(), missing.to_owned())
         }
     };
     let Some(source) = found else {
-        out.complain(format_args!(
-            "error: the new crate needs Stormglass itself, and {missing}; say where it is: `--stormglass PATH`, or the address of \
-             a Git repository"
+        out.eprintln(format_args!(
+            "error: the new crate depends on Stormglass, but {missing}; pass `--stormglass PATH` or a Git URL"
         ));
         return Exit::Usage;
     };
     match names.write(&source) {
         Ok(()) => {
-            out.answer(format_args!(
-                "wrote  {name}/   (a protocol, a scenario, a test)\n\
-                 try    cd {name} && cargo run -- run scenarios/{name}.ron\n\
-                 test   cargo test\n\
-                 look   src/lib.rs\n"
+            out.print(format_args!(
+                "created  {name}/   (a protocol, a scenario, a test)\n\
+                 run      cd {name} && cargo run -- run scenarios/{name}.ron\n\
+                 test     cargo test\n\
+                 edit     src/lib.rs\n"
             ));
-            Exit::Held
+            Exit::Success
         }
-        Err(Failed::Exists) => {
-            out.complain(format_args!(
-                "error: {name} is there already; nothing was changed"
+        Err(CreateError::Exists) => {
+            out.eprintln(format_args!(
+                "error: {name} already exists; nothing was changed"
             ));
             Exit::Usage
         }
-        Err(Failed::Io(path, error)) => {
-            out.complain(format_args!("error: {}: {error}", path.display()));
+        Err(CreateError::Io(path, error)) => {
+            out.eprintln(format_args!("error: {}: {error}", path.display()));
             Exit::Io
         }
     }
 }
 
-/// Where the crate finds Stormglass.
-enum Source {
-    /// In a folder of this machine.
+/// The location of the Stormglass dependency.
+enum DependencySource {
+    /// A local directory.
     Path(PathBuf),
-    /// In a repository.
+    /// A Git repository.
     Git(String),
 }
 
-impl Source {
-    /// What somebody said; `None` if it is no repository, and no folder with Stormglass either.
-    fn of(said: &str) -> Option<Source> {
-        if said.contains("://") || said.starts_with("git@") {
-            return Some(Source::Git(said.to_owned()));
+impl DependencySource {
+    /// Parses `--stormglass`. Returns `None` unless it is a Git URL or a checkout.
+    fn parse(location: &str) -> Option<DependencySource> {
+        if location.contains("://") || location.starts_with("git@") {
+            return Some(DependencySource::Git(location.to_owned()));
         }
-        let folder = dunce::canonicalize(said).ok()?;
-        is_checkout(&folder).then_some(Source::Path(folder))
+        let dir = dunce::canonicalize(location).ok()?;
+        is_checkout(&dir).then_some(DependencySource::Path(dir))
     }
 
-    /// As a dependency of a manifest.
+    /// Returns the dependency as it appears in `Cargo.toml`.
     fn dependency(&self) -> String {
         match self {
-            Source::Path(folder) => {
-                format!("path = {:?}", folder.join("cli").display().to_string())
+            DependencySource::Path(dir) => {
+                format!("path = {:?}", dir.join("cli").display().to_string())
             }
-            Source::Git(address) => format!("git = {address:?}"),
+            DependencySource::Git(url) => format!("git = {url:?}"),
         }
     }
 }
 
-/// The checkout of Stormglass around the current folder, or around this program.
-fn checkout() -> Option<Source> {
+/// Returns the checkout that contains the current directory or this program.
+fn find_checkout() -> Option<DependencySource> {
     let here = env::current_dir().ok();
     let program = env::current_exe().and_then(dunce::canonicalize).ok();
-    let around = here
+    let ancestors = here
         .iter()
         .chain(&program)
         .flat_map(|path| path.ancestors());
-    around
+    ancestors
         .map(Path::to_owned)
-        .find(|folder| is_checkout(folder))
-        .map(Source::Path)
+        .find(|dir| is_checkout(dir))
+        .map(DependencySource::Path)
 }
 
-fn is_checkout(folder: &Path) -> bool {
-    fs::read_to_string(folder.join("cli/Cargo.toml"))
+fn is_checkout(dir: &Path) -> bool {
+    fs::read_to_string(dir.join("cli/Cargo.toml"))
         .is_ok_and(|manifest| manifest.contains("name = \"stormglass\""))
 }
 
-enum Failed {
+enum CreateError {
     Exists,
     Io(PathBuf, std::io::Error),
 }
 
-/// Names that a crate cannot have: those of its dependencies, and the words of Rust.
-const TAKEN: &[&str] = &[
+/// Reserved crate names: the dependencies and Rust's keywords.
+const RESERVED_NAMES: &[&str] = &[
     "abstract",
     "alloc",
     "as",
@@ -197,47 +199,49 @@ const TAKEN: &[&str] = &[
     "yield",
 ];
 
-/// One name as Rust wants it in different places.
-struct Names {
-    /// `token-ring`: the package and its folder.
+/// The spellings of the new crate's name.
+struct CrateNames {
+    /// Name of the package and its directory, such as `token-ring`.
     package: String,
-    /// `token_ring`: the library.
+    /// Name of the library, such as `token_ring`.
     library: String,
-    /// `TokenRingMulticast`: the protocol.
+    /// Name of the protocol, such as `TokenRingMulticast`.
     protocol: String,
 }
 
-impl Names {
-    fn of(name: &str) -> Option<Names> {
-        let fit = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
-        let is_fit = name.starts_with(|c: char| c.is_ascii_lowercase()) && name.chars().all(fit);
-        if !is_fit || name.ends_with('-') || name.contains("--") || TAKEN.contains(&name) {
+impl CrateNames {
+    fn new(name: &str) -> Option<CrateNames> {
+        let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
+        let is_valid =
+            name.starts_with(|c: char| c.is_ascii_lowercase()) && name.chars().all(is_allowed);
+        if !is_valid || name.ends_with('-') || name.contains("--") || RESERVED_NAMES.contains(&name)
+        {
             return None;
         }
         let capital = |word: &str| word[..1].to_uppercase() + &word[1..];
         let protocol: String = name.split('-').map(capital).collect();
-        Some(Names {
+        Some(CrateNames {
             package: name.to_owned(),
             library: name.replace('-', "_"),
             protocol: protocol.trim_end_matches("Multicast").to_owned() + "Multicast",
         })
     }
 
-    fn write(&self, source: &Source) -> Result<(), Failed> {
-        let folder = Path::new(&self.package);
-        if folder.exists() {
-            return Err(Failed::Exists);
+    fn write(&self, source: &DependencySource) -> Result<(), CreateError> {
+        let dir = Path::new(&self.package);
+        if dir.exists() {
+            return Err(CreateError::Exists);
         }
-        let put = |path: PathBuf, text: &str| {
-            let above = path.parent().expect("it is in the new folder");
-            fs::create_dir_all(above)
+        let write_file = |path: PathBuf, text: &str| {
+            let parent = path.parent().expect("the path is inside the new directory");
+            fs::create_dir_all(parent)
                 .and_then(|()| fs::write(&path, text))
-                .map_err(|error| Failed::Io(path.clone(), error))
+                .map_err(|error| CreateError::Io(path.clone(), error))
         };
         for (path, text) in FILES {
-            // The scenario and its snapshot bear the name of the package.
+            // The scenario and its snapshot are named after the package.
             let is_code = path.ends_with(".rs");
-            let own = if is_code {
+            let crate_name = if is_code {
                 &self.library
             } else {
                 &self.package
@@ -246,14 +250,14 @@ impl Names {
                 .replace("\r\n", "\n")
                 .replace("{ source }", &format!("{{ {} }}", source.dependency()))
                 .replace("Protocol0", &self.protocol)
-                .replace("crate0", own);
-            put(folder.join(path.replace("crate0", &self.package)), &text)?;
+                .replace("crate0", crate_name);
+            write_file(dir.join(path.replace("crate0", &self.package)), &text)?;
         }
-        // The versions that Stormglass is tested with.
-        if let Source::Path(checkout) = source
-            && let Ok(lock) = fs::read_to_string(checkout.join("Cargo.lock"))
+        // Copy the lock file to use the dependency versions that Stormglass is tested with.
+        if let DependencySource::Path(find_checkout) = source
+            && let Ok(lock) = fs::read_to_string(find_checkout.join("Cargo.lock"))
         {
-            put(folder.join("Cargo.lock"), &lock)?;
+            write_file(dir.join("Cargo.lock"), &lock)?;
         }
         Ok(())
     }

@@ -1,209 +1,219 @@
-//! `stormglass new scenario`: a commented scenario that passes, or a copy of one from the library.
+//! `stormglass new scenario`: generates a commented scenario that passes, or copies a built-in one.
 //!
-//! What a template asks for and expects follows from the port of its protocol. To know what a run of it shows, it is run.
+//! The workload and assertions are derived from the protocol's port. Candidates are run to see which assertions they
+//! exercise.
 
 use std::fs::{self, OpenOptions};
 use std::io::{ErrorKind, Write};
 use std::path::Path;
 
 use scenarios::format::{
-    Beginning, Entry, FieldDoc, Messages, Need, Overrides, Sources, Trace, read, similar,
+    FieldDoc, LinkGuarantee, MessageComplexity, Overrides, RegistryEntry, Sources, Template,
+    TraceLevel, read, similar,
 };
 use scenarios::library::LibraryFile;
 use scenarios::registry::Registry;
-use scenarios::run::{Finding, Options, Status, run};
-use sim_core::kernel::property::{Kind, Quiescence};
-use sim_core::sim::Ended;
+use scenarios::run::{AssertionResult, AssertionStatus, RunOptions, run};
+use sim_core::kernel::property::{PropertyKind, Quiescence};
+use sim_core::sim::StopReason;
 
+use crate::console::Console;
 use crate::exit::Exit;
-use crate::fields::Reference;
-use crate::out::Out;
+use crate::reference::Reference;
 
 /// Writes `NAME.ron` with a scenario for `protocol`.
-pub fn template(out: Out, registry: &Registry, name: &str, protocol: &str) -> Exit {
-    let names = || registry.entries().iter().map(|entry| entry.about().name);
+pub fn template(out: Console, registry: &Registry, name: &str, protocol: &str) -> Exit {
+    let names = || registry.entries().iter().map(|entry| entry.info().name);
     let mut entries = registry.entries().iter();
-    let Some(entry) = entries.find(|entry| entry.about().name == protocol) else {
-        let near = similar(protocol, names())
-            .map(|near| format!(" (did you mean `{near}`?)"))
+    let Some(entry) = entries.find(|entry| entry.info().name == protocol) else {
+        let suggestion = similar(protocol, names())
+            .map(|suggestion| format!(" (did you mean `{suggestion}`?)"))
             .unwrap_or_default();
-        out.complain(format_args!("error: no protocol is called `{protocol}`{near}; `stormglass list protocols` prints all"));
+        out.eprintln(format_args!(
+            "error: unknown protocol `{protocol}`{suggestion}; see `stormglass list protocols`"
+        ));
         return Exit::Usage;
     };
-    let Some(name) = fit(out, name) else {
+    let Some(name) = validate_name(out, name) else {
         return Exit::Usage;
     };
     let text = text(registry, *entry, name);
-    let exit = put(out, &format!("{name}.ron"), &text);
-    if exit == Exit::Held {
-        out.answer(format_args!(
-            "wrote  {name}.ron   ({} lines, commented)\ntry    stormglass run {name}.ron\n\
-             look   stormglass explain scenario   (all fields, with their defaults)\n",
+    let exit = create_file(out, &format!("{name}.ron"), &text);
+    if exit == Exit::Success {
+        out.print(format_args!(
+            "created  {name}.ron   ({} lines, commented)\nrun      stormglass run {name}.ron\n\
+             help     stormglass explain scenario   (all fields and their defaults)\n",
             text.lines().count()
         ));
     }
     exit
 }
 
-/// Copies the scenario `from` of the library, with the graphs that it names.
-pub fn copy(out: Out, registry: &Registry, name: Option<&str>, from: &str) -> Exit {
+/// Copies a built-in scenario and its data files.
+pub fn copy(out: Console, registry: &Registry, name: Option<&str>, from: &str) -> Exit {
     let files = || registry.library().iter();
     let scenario =
         files().find_map(|file| Some((file, file.scenario()?)).filter(|_| file.is_called(from)));
-    let Some((file, own)) = scenario else {
-        let near = similar(from, files().filter_map(LibraryFile::scenario))
-            .map(|near| format!(" (did you mean `{near}`?)"))
+    let Some((file, original_name)) = scenario else {
+        let suggestion = similar(from, files().filter_map(LibraryFile::scenario))
+            .map(|suggestion| format!(" (did you mean `{suggestion}`?)"))
             .unwrap_or_default();
-        out.complain(format_args!(
-            "error: no scenario is called `{from}`{near}; `stormglass list scenarios` prints all"
+        out.eprintln(format_args!(
+            "error: unknown scenario `{from}`{suggestion}; see `stormglass list scenarios`"
         ));
         return Exit::Usage;
     };
-    let Some(name) = fit(out, name.unwrap_or(own)) else {
+    let Some(name) = validate_name(out, name.unwrap_or(original_name)) else {
         return Exit::Usage;
     };
     let named = |name: &str| format!("name: \"{name}\"");
     let mut copies = vec![(
         format!("{name}.ron"),
-        file.text.replacen(&named(own), &named(name), 1),
+        file.text.replacen(&named(original_name), &named(name), 1),
     )];
     for graph in files().filter(|one| one.scenario().is_none() && one.folder() == file.folder()) {
         let name = graph.path.rsplit('/').next().unwrap_or_default();
-        // Another copy may have brought it here.
-        let is_here =
+        // An earlier copy may have created this file.
+        let exists =
             || fs::read_to_string(name).is_ok_and(|text| text.lines().eq(graph.text.lines()));
-        if file.text.contains(&format!("\"{name}\"")) && !is_here() {
+        if file.text.contains(&format!("\"{name}\"")) && !exists() {
             copies.push((name.to_owned(), graph.text.to_owned()));
         }
     }
     if let Some((path, _)) = copies.iter().find(|(path, _)| Path::new(path).exists()) {
-        return taken(out, path);
+        return report_exists(out, path);
     }
     for (path, text) in &copies {
-        match put(out, path, text) {
-            Exit::Held => out.answer(format_args!("wrote  {path}\n")),
+        match create_file(out, path, text) {
+            Exit::Success => out.print(format_args!("created  {path}\n")),
             exit => return exit,
         }
     }
-    out.answer(format_args!("try    stormglass run {name}.ron\n"));
-    Exit::Held
+    out.print(format_args!("run      stormglass run {name}.ron\n"));
+    Exit::Success
 }
 
-/// The name without `.ron`, if a file and a scenario can be called so.
-fn fit(out: Out, name: &str) -> Option<&str> {
+/// Returns the name without `.ron` if it is a valid file and scenario name.
+fn validate_name(out: Console, name: &str) -> Option<&str> {
     let fit = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     if name.starts_with(|c: char| c.is_ascii_alphanumeric()) && name.chars().all(fit) {
-        if !scenarios::folder::is_portable_file_name(name) {
-            out.complain(format_args!(
+        if !scenarios::run_directory::is_portable_file_name(name) {
+            out.eprintln(format_args!(
                 "error: Windows does not allow `{name}` as a file name; choose another"
             ));
             return None;
         }
         return Some(name.strip_suffix(".ron").unwrap_or(name));
     }
-    out.complain(format_args!(
-        "error: `{name}` cannot be the name of a scenario: use letters, digits, `-`, `_` and `.`, with a letter or a \
-         digit first"
+    out.eprintln(format_args!(
+        "error: `{name}` is not a valid scenario name: use letters, digits, `-`, `_` and `.`, starting with a letter or a digit"
     ));
     None
 }
 
-/// Says that a file is not written, as there is one.
-fn taken(out: Out, path: &str) -> Exit {
-    out.complain(format_args!(
-        "error: {path} is there already; nothing was changed"
+/// Reports that a file already exists.
+fn report_exists(out: Console, path: &str) -> Exit {
+    out.eprintln(format_args!(
+        "error: {path} already exists; nothing was changed"
     ));
     Exit::Usage
 }
 
 /// Writes a new file.
-fn put(out: Out, path: &str, text: &str) -> Exit {
+fn create_file(out: Console, path: &str, text: &str) -> Exit {
     let file = OpenOptions::new().write(true).create_new(true).open(path);
     match file.and_then(|mut to| to.write_all(text.as_bytes())) {
-        Ok(()) => Exit::Held,
-        Err(error) if error.kind() == ErrorKind::AlreadyExists => taken(out, path),
+        Ok(()) => Exit::Success,
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => report_exists(out, path),
         Err(error) => {
-            out.complain(format_args!("error: {path}: {error}"));
+            out.eprintln(format_args!("error: {path}: {error}"));
             Exit::Io
         }
     }
 }
 
-/// The workloads that are tried, until one shows all that the protocol promises: when, and at which nodes.
+/// Candidate schedules and nodes for the workload. They are tried until one exercises all properties.
 const WORKLOADS: [(&str, &str); 5] = [
     ("at: \"1ms\"", "0"),
     ("at: \"1ms\"", "1"),
-    // Where the first nodes are servers, the last one is a client.
+    // If the first nodes are servers, the last node is a client.
     ("at: \"1ms\"", "4"),
     ("every: \"2ms\", count: 3", "[0, 1]"),
     ("every: \"2ms\", count: 3", "1"),
 ];
 
-/// A scenario for a protocol: of those that are tried, the one that shows most.
-fn text(registry: &Registry, entry: &dyn Entry, name: &str) -> String {
+/// Returns the candidate scenario that exercises the most assertions.
+fn text(registry: &Registry, entry: &dyn RegistryEntry, name: &str) -> String {
     let reference = Reference::new(registry);
     let mut best: Option<(usize, String)> = None;
     for (when, node) in WORKLOADS {
-        let mut template = Template {
+        let mut template = ScenarioSkeleton {
             name,
             entry,
-            protocol: match entry.beginning().parameters {
-                "" => built(&reference, "scenario.protocol", entry.about().name),
-                parameters => format!("{}({parameters})", entry.about().name),
+            protocol: match entry.template().parameters {
+                "" => sample_option(&reference, "scenario.protocol", entry.info().name),
+                parameters => format!("{}({parameters})", entry.info().name),
             },
-            jobs: jobs(&reference, entry, when, node),
-            endless: false,
-            findings: Vec::new(),
+            workload: workload(&reference, entry, when, node),
+            never_quiescent: false,
+            results: Vec::new(),
         };
-        let mut tried = template.tried(registry, NO_CRASH);
-        if matches!(tried, Some((Ended::Time, _))) {
-            template.endless = true;
-            tried = template.tried(registry, NO_CRASH);
+        let mut trial_run = template.trial_run(registry, NO_CRASH);
+        if matches!(trial_run, Some((StopReason::Time, _))) {
+            template.never_quiescent = true;
+            trial_run = template.trial_run(registry, NO_CRASH);
         }
-        template.findings = tried.map_or(Vec::new(), |(_, findings)| findings);
+        template.results = trial_run.map_or(Vec::new(), |(_, results)| results);
         let held = template
-            .findings
+            .results
             .iter()
-            .filter(|one| one.status == Status::Held && is_of_protocol(one))
+            .filter(|one| one.status == AssertionStatus::Held && is_protocol_property(one))
             .count();
         if best.as_ref().is_none_or(|(most, _)| held > *most) {
-            template.must_rest(registry);
+            template.check_quiescence_after_crash(registry);
             best = Some((held, template.text()));
         }
     }
     best.map_or_else(String::new, |(_, text)| text)
 }
 
-/// Is it about what the protocol is for, and not about what every run has?
-fn is_of_protocol(finding: &Finding) -> bool {
-    finding.kind != "metric" && finding.subject != "quiescent"
+/// Returns whether an assertion is specific to the protocol.
+fn is_protocol_property(result: &AssertionResult) -> bool {
+    result.kind != "metric" && result.subject != "quiescent"
 }
 
-/// What clients ask for: every operation of the port once, or some more often.
-fn jobs(reference: &Reference, entry: &dyn Entry, when: &str, node: &str) -> Vec<String> {
-    let path = format!("scenario.protocol.{}.do", entry.about().name);
+/// Returns one job for each operation of the port.
+fn workload(
+    reference: &Reference,
+    entry: &dyn RegistryEntry,
+    when: &str,
+    node: &str,
+) -> Vec<String> {
+    let path = format!("scenario.protocol.{}.do", entry.info().name);
     let operations = reference.get(&path).map_or(&[][..], |doc| &doc.options);
-    let job = |(place, operation): (usize, &String)| {
-        let when = when.replace("1ms", &format!("{}ms", 1 + 500 * place));
+    let entry_for = |(index, operation): (usize, &String)| {
+        let when = when.replace("1ms", &format!("{}ms", 1 + 500 * index));
         format!(
             "({when}, node: {node}, do: {})",
-            built(reference, &path, operation)
+            sample_option(reference, &path, operation)
         )
     };
-    operations.iter().enumerate().map(job).collect()
+    operations.iter().enumerate().map(entry_for).collect()
 }
 
-/// An option with what has to be written in it: `Multicast("hello")`.
-fn built(reference: &Reference, path: &str, option: &str) -> String {
+/// Returns an option with example arguments, such as `Multicast("hello")`.
+fn sample_option(reference: &Reference, path: &str, option: &str) -> String {
     let inside = format!("{path}.{option}");
-    let needed = reference.below(&inside).filter(|doc| doc.default.is_none());
-    let arguments: Vec<String> = needed
+    let required = reference
+        .children(&inside)
+        .filter(|doc| doc.default.is_none());
+    let arguments: Vec<String> = required
         .map(|doc| match doc.positional {
-            true => value(reference, doc),
+            true => sample_value(reference, doc),
             false => format!(
                 "{}: {}",
                 doc.path.rsplit('.').next().unwrap_or_default(),
-                value(reference, doc)
+                sample_value(reference, doc)
             ),
         })
         .collect();
@@ -213,88 +223,101 @@ fn built(reference: &Reference, path: &str, option: &str) -> String {
     }
 }
 
-/// Something that can be written for a field.
-fn value(reference: &Reference, doc: &FieldDoc) -> String {
+/// Returns an example value for a field.
+fn sample_value(reference: &Reference, doc: &FieldDoc) -> String {
     match (doc.kind.as_str(), doc.options.first()) {
         ("text", _) => "\"hello\"".to_owned(),
         ("time", _) => "\"100ms\"".to_owned(),
         ("true or false", _) => "true".to_owned(),
-        ("one of", Some(option)) => built(reference, &doc.path, option),
+        ("one of", Some(option)) => sample_option(reference, &doc.path, option),
         _ => "1".to_owned(),
     }
 }
 
-/// A scenario that is about to be written.
-struct Template<'a> {
+/// A candidate scenario.
+struct ScenarioSkeleton<'a> {
     name: &'a str,
-    entry: &'a dyn Entry,
+    entry: &'a dyn RegistryEntry,
     protocol: String,
-    jobs: Vec<String>,
-    /// It never falls quiet.
-    endless: bool,
-    /// What came of its expectations when it was tried.
-    findings: Vec<Finding>,
+    workload: Vec<String>,
+    /// Whether the protocol never becomes quiescent.
+    never_quiescent: bool,
+    /// The results of the trial run.
+    results: Vec<AssertionResult>,
 }
 
-impl Template<'_> {
-    /// What the protocol promises, in sentences, and how many messages that may take if that is known.
-    fn expectations(&self) -> Vec<String> {
+impl ScenarioSkeleton<'_> {
+    /// Returns assertions for the protocol's guarantees, and for its message complexity if that is known.
+    fn assertions(&self) -> Vec<String> {
         let properties = self.entry.properties().into_iter();
-        // These links are built, and after trouble they wait longer before they send again.
-        let within = match (self.entry.needs(), self.entry.beginning()) {
-            (Need::Logged | Need::Fifo | Need::Authenticated, Beginning::PLAIN) => {
-                Beginning::PATIENT.within
-            }
-            (_, beginning) => beginning.within,
+        // These links back off after faults, so they need a longer deadline.
+        let within = match (self.entry.required_links(), self.entry.template()) {
+            (
+                LinkGuarantee::Logged | LinkGuarantee::Fifo | LinkGuarantee::Authenticated,
+                Template::DEFAULT,
+            ) => Template::LONG_DEADLINE.within,
+            (_, template) => template.within,
         };
-        let promised = properties.filter(|about| self.entry.promises(about.name));
-        let sentence = |about: sim_core::kernel::property::About| match about.kind {
-            Kind::Safety => format!("always {}", about.name),
-            // Whoever watches others takes its time to be sure.
-            Kind::Liveness if self.jobs.is_empty() => {
-                format!("eventually {} within 10s", about.name)
+        let guaranteed = properties.filter(|info| self.entry.guarantees(info.name));
+        let assertion = |info: sim_core::kernel::property::PropertyInfo| match info.kind {
+            PropertyKind::Safety => format!("always {}", info.name),
+            // Failure detectors need several timeouts.
+            PropertyKind::Liveness if self.workload.is_empty() => {
+                format!("eventually {} within 10s", info.name)
             }
-            Kind::Liveness => format!("eventually {} within {within}", about.name),
+            PropertyKind::Liveness => format!("eventually {} within {within}", info.name),
         };
-        // Of other protocols nobody knows how many messages more operations take.
-        let is_bounded = matches!(self.entry.about().messages, Messages::Exactly(_));
+        // The cost of several operations is known only for some protocols.
+        let is_bounded = matches!(self.entry.info().messages, MessageComplexity::Exact(_));
         let bound = is_bounded.then(|| "messages <= n*n".to_owned());
-        promised.map(sentence).chain(bound).collect()
+        guaranteed.map(assertion).chain(bound).collect()
     }
 
-    /// Who sends again until it is answered never rests once a node has crashed for good: then that is not expected.
-    fn must_rest(&mut self, registry: &Registry) {
-        let rests = |one: &&mut Finding| one.subject == Quiescence::ABOUT.name;
-        let crashed = self.tried(registry, ONE_CRASH);
-        let mut crashed = crashed.map_or(Vec::new(), |(_, findings)| findings);
-        let after_crash = crashed.iter_mut().find(rests).map(|one| one.status);
-        if let (Some(status), Some(finding)) = (after_crash, self.findings.iter_mut().find(rests)) {
-            finding.status = status;
+    /// Decides whether to assert quiescence. A protocol that retransmits to a permanently crashed node never becomes
+    /// quiescent.
+    fn check_quiescence_after_crash(&mut self, registry: &Registry) {
+        let is_quiescence = |one: &&mut AssertionResult| one.subject == Quiescence::INFO.name;
+        let crashed = self.trial_run(registry, ONE_CRASH);
+        let mut crashed = crashed.map_or(Vec::new(), |(_, results)| results);
+        let after_crash = crashed.iter_mut().find(is_quiescence).map(|one| one.status);
+        if let (Some(status), Some(result)) =
+            (after_crash, self.results.iter_mut().find(is_quiescence))
+        {
+            result.status = status;
         }
     }
 
-    /// Why the run ended with these faults, and what came of the expectations.
-    fn tried(&self, registry: &Registry, faults: &str) -> Option<(Ended, Vec<Finding>)> {
+    /// Runs the scenario with these faults, and returns how it ended and its results.
+    fn trial_run(
+        &self,
+        registry: &Registry,
+        faults: &str,
+    ) -> Option<(StopReason, Vec<AssertionResult>)> {
         let mut sources = Sources::new();
         let file = sources.add(self.name, self.text().replace(NO_CRASH, faults));
         let reading = read(&sources, file, &Overrides::default(), registry.entries());
-        let mut scenario = reading.scenario.filter(|_| reading.problems.is_empty())?;
-        scenario.trace = Trace::Off;
-        let run = run(&scenario, Options::default());
-        Some((run.ended, run.findings))
+        let mut scenario = reading
+            .scenario
+            .filter(|_| reading.diagnostics.is_empty())?;
+        scenario.trace = TraceLevel::Off;
+        let run = run(&scenario, RunOptions::default());
+        Some((run.ended, run.assertions))
     }
 
-    /// The file. What the run does not show is a comment; what says nothing of the protocol is left out then.
+    /// Renders the file. Assertions that the trial run did not exercise are commented out or omitted.
     fn text(&self) -> String {
         let mut expect = String::new();
-        for sentence in self.expectations() {
-            let found = self.findings.iter().find(|one| one.sentence == sentence);
-            match found.filter(|one| one.status != Status::Held) {
-                None => expect.push_str(&format!("        \"{sentence}\",\n")),
-                Some(_) if sentence.contains("quiescent") || sentence.starts_with("messages") => (),
-                Some(found) => {
-                    expect.push_str(&format!("        // \"{sentence}\",   // {}\n", found.said))
+        for assertion in self.assertions() {
+            let found = self.results.iter().find(|one| one.text == assertion);
+            match found.filter(|one| one.status != AssertionStatus::Held) {
+                None => expect.push_str(&format!("        \"{assertion}\",\n")),
+                Some(_) if assertion.contains("quiescent") || assertion.starts_with("messages") => {
+                    ()
                 }
+                Some(found) => expect.push_str(&format!(
+                    "        // \"{assertion}\",   // {}\n",
+                    found.detail
+                )),
             }
         }
         let field = |field: &str, comment: &str| format!("    {field:<44} // {comment}\n");
@@ -303,23 +326,23 @@ impl Template<'_> {
             &format!("protocol: {},", self.protocol),
             "`stormglass list protocols -v` shows the parameters",
         ));
-        if self.entry.needs() == Need::Reliable {
-            let comment = "nothing is lost, nothing arrives twice, no acknowledgements";
+        if self.entry.required_links() == LinkGuarantee::Reliable {
+            let comment = "no loss, duplicates or acknowledgments";
             text.push_str(&field("links: Assumed(Reliable),", comment));
         }
-        match self.jobs.as_slice() {
+        match self.workload.as_slice() {
             [] => text.push_str(CRASH),
-            [job] => text.push_str(&format!("    workload: [{job}],\n{NO_CRASH}")),
-            jobs => text.push_str(&format!(
+            [entry_for] => text.push_str(&format!("    workload: [{entry_for}],\n{NO_CRASH}")),
+            workload => text.push_str(&format!(
                 "    workload: [\n        {},\n    ],\n{NO_CRASH}",
-                jobs.join(",\n        ")
+                workload.join(",\n        ")
             )),
         }
         text.push_str(&format!("    expect: [\n{expect}    ],\n"));
-        if self.endless {
+        if self.never_quiescent {
             text.push_str(&field(
                 "stop: (at: \"15s\", when: Never),",
-                "it never falls quiet",
+                "the protocol never becomes idle",
             ));
         }
         text.push_str(")\n");
@@ -327,26 +350,26 @@ impl Template<'_> {
     }
 }
 
-const TEMPLATE: &str = r#"// What is the question? Write it here: whoever runs this file reads it first.
+const TEMPLATE: &str = r#"// Describe the question that this scenario answers.
 Scenario(
     name: "NAME",
-    about: "One sentence about what this run shows.",
-    seed: 1,                                     // the same seed gives the same run, everywhere
-    params: { "n": 5 },                          // change one with  -p n=7
-    nodes: "n",                                  // text in the place of a number is an expression
+    about: "A one-line summary of this scenario.",
+    seed: 1,                                     // the same seed gives the same run on any machine
+    params: { "n": 5 },                          // override with -p n=7
+    nodes: "n",                                  // a quoted number is an expression
     network: (latency: Uniform("1ms", "5ms")),   // also: loss: 0.1, duplicate: 0.01
 "#;
 
 const NO_CRASH: &str = "    faults: [
-        // Crash(node: 0, when: AfterSends(2)),  // dies in the middle of its send loop
+        // Crash(node: 0, when: AfterSends(2)),  // crashes in the middle of a broadcast
     ],
 ";
 
-/// While messages are on their way to it.
+/// A crash while messages to the node are in flight.
 const ONE_CRASH: &str = "    faults: [Crash(node: 4, at: \"2ms\")],
 ";
 
-/// For whom nobody asks anything, such as a failure detector.
+/// A crash for protocols without operations, such as failure detectors.
 const CRASH: &str = "    faults: [Crash(node: 1, at: \"2s\")],
 ";
 
@@ -355,11 +378,11 @@ mod tests {
     use super::*;
     use scenarios::run::Verdict;
 
-    /// A template that fails, or that expects nothing of its protocol, is no beginning.
+    /// Every template must pass and must assert something about its protocol.
     #[test]
-    fn there_is_a_template_for_every_protocol_and_it_passes() {
+    fn generated_scenario_passes_for_every_protocol() {
         let registry = shipped::shipped();
-        let mut wrong = Vec::new();
+        let mut failures = Vec::new();
         for entry in registry.entries() {
             let text = text(registry, *entry, "mine");
             let mut sources = Sources::new();
@@ -367,18 +390,18 @@ mod tests {
             let reading = read(&sources, file, &Overrides::default(), registry.entries());
             let run = reading
                 .scenario
-                .map(|scenario| run(&scenario, Options::default()));
-            let is_fine = |run: &scenarios::run::Run| {
-                run.verdict == Verdict::Pass && run.findings.iter().any(is_of_protocol)
+                .map(|scenario| run(&scenario, RunOptions::default()));
+            let passes = |run: &scenarios::run::Run| {
+                run.verdict == Verdict::Pass && run.assertions.iter().any(is_protocol_property)
             };
-            if !run.as_ref().is_some_and(is_fine) || !reading.problems.is_empty() {
-                wrong.push(format!(
+            if !run.as_ref().is_some_and(passes) || !reading.diagnostics.is_empty() {
+                failures.push(format!(
                     "{text}{:?}\n{:?}",
-                    reading.problems,
-                    run.map(|run| run.findings)
+                    reading.diagnostics,
+                    run.map(|run| run.assertions)
                 ));
             }
         }
-        assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+        assert!(failures.is_empty(), "{}", failures.join("\n"));
     }
 }

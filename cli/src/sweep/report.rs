@@ -1,21 +1,21 @@
-//! What a sweep says of itself, before its runs and after them.
+//! The output of a sweep before and after its runs.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use scenarios::sweep::{Merged, Row};
+use scenarios::sweep::{MergedSweep, RunRow};
 use viz::results::{ChartSpec, Results};
 
-use super::{Sweep, usage};
+use super::{Sweep, usage_error};
 use crate::exit::Exit;
 use crate::merge::finish;
 use crate::plot;
-use crate::table;
+use crate::sweep_table;
 
 impl<'a> Sweep<'a> {
-    /// One line a run: its id, then what it is.
-    pub(super) fn list(&self, places: &[usize]) {
-        for run in places.iter().map(|place| &self.plan.runs[*place]) {
+    /// Lists the id and parameters of each run.
+    pub(super) fn list(&self, indices: &[usize]) {
+        for run in indices.iter().map(|index| &self.plan.runs[*index]) {
             let mut words = vec![run.id.clone()];
             let variant = &self.plan.description.variants[run.variant];
             if !variant.is_empty() {
@@ -24,24 +24,24 @@ impl<'a> Sweep<'a> {
             let values = self.plan.points[run.point].iter();
             words.extend(values.map(|(name, value)| format!("{name}={value}")));
             words.push(format!("replicate={} seed={}", run.replicate, run.seed));
-            self.out.answer(format_args!("{}\n", words.join(" ")));
+            self.out.print(format_args!("{}\n", words.join(" ")));
         }
     }
 
-    pub(super) fn nothing(&self) -> Exit {
+    pub(super) fn report_empty(&self) -> Exit {
         if self.args.allow_empty {
             self.out.note("note: nothing to run");
-            return Exit::Held;
+            return Exit::Success;
         }
         self.out
-            .complain("error: nothing to run (--allow-empty makes that a success)");
-        Exit::Nothing
+            .eprintln("error: nothing to run (use --allow-empty to treat this as success)");
+        Exit::NothingToRun
     }
 
     pub(super) fn title(&self) -> String {
-        let about = &self.plan.description;
-        let mut title = about.scenario.clone();
-        for (place, axis) in about.axes.iter().enumerate() {
+        let description = &self.plan.description;
+        let mut title = description.scenario.clone();
+        for (index, axis) in description.axes.iter().enumerate() {
             let values: Vec<&str> = axis.values.iter().map(|value| value.get()).collect();
             let shown = match values.as_slice() {
                 [first, second, third, .., last] if values.len() > 12 => {
@@ -52,94 +52,100 @@ impl<'a> Sweep<'a> {
                 }
                 _ => values.join(" "),
             };
-            let word = if place == 0 { "vary " } else { "" };
+            let word = if index == 0 { "vary " } else { "" };
             title.push_str(&format!("   {word}{} = {shown}", axis.name));
         }
-        let variants = match about.variants.len() {
+        let variants = match description.variants.len() {
             1 => String::new(),
             many => format!("{many} variants, "),
         };
         let plural = |count: usize| if count == 1 { "" } else { "s" };
         format!(
             "{title}   seeds {}   =>   {} point{}, {variants}{} run{}\n",
-            about.seeds,
-            about.points,
-            plural(about.points),
-            about.runs,
-            plural(about.runs)
+            description.seeds,
+            description.points,
+            plural(description.points),
+            description.runs,
+            plural(description.runs)
         )
     }
 
-    pub(super) fn conclude(&self, places: &[usize], merged: Merged, reused: usize) -> Exit {
+    pub(super) fn report_results(
+        &self,
+        indices: &[usize],
+        merged: MergedSweep,
+        reused: usize,
+    ) -> Exit {
         if self.is_whole() {
-            let again = |row: &Row| self.again(row);
+            let reproduce = |row: &RunRow| self.reproduce_command(row);
             let exit = finish(
                 self.out,
-                &self.folder,
+                &self.dir,
                 &self.args.out,
                 &merged,
                 reused,
                 self.args.json,
-                &again,
+                &reproduce,
             );
-            self.keep_examples(&merged.rows);
-            let drawn = self.args.plot.as_ref().map(|file| self.draw(file));
-            return exit.worst(drawn.unwrap_or(Exit::Held));
+            self.save_examples(&merged.rows);
+            let plot_exit = self.args.plot.as_ref().map(|file| self.plot(file));
+            return exit.worst(plot_exit.unwrap_or(Exit::Success));
         }
-        let ids: BTreeSet<&str> = places
+        let ids: BTreeSet<&str> = indices
             .iter()
-            .map(|place| self.plan.runs[*place].id.as_str())
+            .map(|index| self.plan.runs[*index].id.as_str())
             .collect();
-        let rows: Vec<Row> = merged
+        let rows: Vec<RunRow> = merged
             .rows
             .into_iter()
             .filter(|row| ids.contains(row.id().as_str()))
             .collect();
-        self.keep_examples(&rows);
+        self.save_examples(&rows);
         if !self.args.json {
             if self.args.run.is_some() || self.args.only.is_some() {
-                let about = &merged.description;
-                let again = |row: &Row| self.again(row);
-                self.out.answer(table::table(about, &rows, self.out));
+                let description = &merged.description;
+                let reproduce = |row: &RunRow| self.reproduce_command(row);
                 self.out
-                    .answer(table::unmet(about, &rows, self.out, &again));
+                    .print(sweep_table::table(description, &rows, self.out));
+                self.out
+                    .print(sweep_table::unmet(description, &rows, self.out, &reproduce));
             }
-            let folder = self.folder.display();
+            let dir = self.dir.display();
             let missing = match merged.missing.len() {
-                0 => "nothing of the whole sweep is missing here".to_owned(),
-                many => format!("{many} of the whole sweep are missing here"),
+                0 => "the sweep is complete".to_owned(),
+                many => format!("the sweep is missing {many} runs"),
             };
-            self.out.answer(format_args!(
-                "{} runs of shard {}; {missing}\nsaved  {folder}\nthen   stormglass merge {folder}\n",
+            self.out.print(format_args!(
+                "{} runs of shard {}; {missing}\nsaved      {dir}\nnext       stormglass merge {dir}\n",
                 rows.len(),
                 self.shard,
             ));
             if reused > 0 {
-                let note = format!("note: {reused} of these runs had been done before");
+                let note = format!("note: {reused} of these runs were reused from earlier results");
                 self.out.note(note);
             }
         }
-        table::worst(&rows)
+        sweep_table::exit_for_runs(&rows)
     }
 
-    /// Messages against the first axis; what else varies tells lines apart, as far as one parameter can.
-    fn draw(&self, file: &Path) -> Exit {
+    /// Plots messages against the first axis, with one series per value of a second parameter.
+    fn plot(&self, file: &Path) -> Exit {
         let mut varied = self.plan.description.axes.iter().map(|axis| &axis.name);
         let Some(x) = varied.next() else {
-            return usage(self.out, "--plot needs an axis: `-s n=4,8,16..=64`");
+            return usage_error(self.out, "--plot needs an axis: `-s n=4,8,16..=64`");
         };
         let by = match self.plan.description.variants.len() {
             1 => varied.next().map(String::as_str),
             _ => Some("variant"),
         };
-        let ask = ChartSpec {
+        let spec = ChartSpec {
             by,
             fit: true,
             ..ChartSpec::new(x, "messages").log()
         };
-        match Results::read(&self.folder).and_then(|results| results.chart(&ask)) {
+        match Results::read(&self.dir).and_then(|results| results.chart(&spec)) {
             Ok(chart) => plot::write(self.out, &chart, false, file, self.args.force),
-            Err(error) => plot::refused(self.out, self.registry, &error),
+            Err(error) => plot::report_error(self.out, self.registry, &error),
         }
     }
 }

@@ -8,9 +8,9 @@ use cluster::run_child;
 use scenarios::registry::Registry;
 
 use super::signals::Signals;
-use crate::args::Overriding;
+use crate::args::OverrideArgs;
+use crate::console::Console;
 use crate::exit::Exit;
-use crate::out::Out;
 use crate::plan;
 
 /// Arguments that select the scenario. The parent sends everything else on standard input.
@@ -18,23 +18,23 @@ use crate::plan;
 pub struct ChildArgs {
     /// Scenario file
     pub file: PathBuf,
-    /// Overrides
+    /// Scenario overrides
     #[command(flatten)]
-    pub overriding: Overriding,
-    /// Run directory
-    #[arg(long)]
+    pub overriding: OverrideArgs,
+    /// Directory for the recording
+    #[arg(long = "output")]
     pub out: PathBuf,
 }
 
 /// Runs one node under the control of the parent process, which also reports its errors.
-pub fn child(out: Out, registry: &Registry, args: &ChildArgs) -> Exit {
+pub fn child(out: Console, registry: &Registry, args: &ChildArgs) -> Exit {
     let files = std::slice::from_ref(&args.file);
     let planned = match plan::plan(out, registry, files, &args.overriding) {
         Ok((_, planned)) => planned,
         Err(exit) => return exit,
     };
     let [planned] = planned.as_slice() else {
-        out.complain("error: a node runs one scenario or one variant");
+        out.eprintln("error: a node runs one scenario or one variant");
         return Exit::Usage;
     };
     let result = run_child(
@@ -45,5 +45,5 @@ pub fn child(out: Out, registry: &Registry, args: &ChildArgs) -> Exit {
         BufReader::new(io::stdin()),
         io::stdout(),
     );
-    result.map_or(Exit::Io, |()| Exit::Held)
+    result.map_or(Exit::Io, |()| Exit::Success)
 }

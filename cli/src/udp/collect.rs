@@ -1,42 +1,42 @@
-//! `stormglass udp collect`: the recordings of nodes that ran apart, put together and judged as one.
+//! `stormglass udp collect`: merges the recordings of separate nodes and checks them as one run.
 
 use std::path::PathBuf;
 
 use clap::Args;
-use cluster::{RecordingFile, fresh_folder, gather, mixed, read_all};
+use cluster::{RecordingFile, consistency_error, create_run_directory, merge_recordings, read_all};
 use scenarios::format::Sources;
 use scenarios::json;
 use scenarios::registry::Registry;
-use scenarios::run::{Keys, Panicked, conclude};
+use scenarios::run::{Keys, Panicked, evaluate_outcome};
 use sim_core::kernel::property::Moment;
-use sim_core::sim::Ended;
+use sim_core::sim::StopReason;
 
-use super::keyed::Keyed;
+use super::exit_for_read_error;
+use super::key_args::KeyArgs;
 use super::report::{FinishedRun, simulate};
-use super::unread;
+use crate::console::Console;
 use crate::exit::Exit;
-use crate::out::Out;
 use crate::plan::quoted;
 
-/// `stormglass udp collect`
+/// Arguments of `stormglass udp collect`.
 #[derive(Clone, Debug, Args)]
 pub struct CollectArgs {
-    /// Recordings, or folders of them
-    #[arg(required = true, value_name = "RECORDING|FOLDER")]
+    /// Recording files or directories
+    #[arg(required = true, value_name = "RECORDING|DIR")]
     pub recordings: Vec<PathBuf>,
-    /// The keys that were used, if any, and who was where
+    /// Keys and peer list of the run, if it used keys
     #[command(flatten)]
-    pub keyed: Keyed,
+    pub keyed: KeyArgs,
     /// Print one JSON document
     #[arg(long)]
     pub json: bool,
-    /// Where the run folder goes
-    #[arg(short, long, value_name = "DIR", default_value = "runs")]
+    /// Directory of the run directories
+    #[arg(long = "runs", value_name = "DIR", default_value = "runs")]
     pub out: PathBuf,
 }
 
-/// Puts recordings together.
-pub fn collect(out: Out, registry: &Registry, args: &CollectArgs) -> Exit {
+/// Merges and checks the recordings.
+pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Exit {
     let mut recordings: Vec<RecordingFile> = Vec::new();
     for path in &args.recordings {
         match read_all(path) {
@@ -47,8 +47,8 @@ pub fn collect(out: Out, registry: &Registry, args: &CollectArgs) -> Exit {
                 }
             }
             Err(error) => {
-                out.complain(format_args!("error: {error}"));
-                return unread(&error);
+                out.eprintln(format_args!("error: {error}"));
+                return exit_for_read_error(&error);
             }
         }
     }
@@ -57,8 +57,8 @@ pub fn collect(out: Out, registry: &Registry, args: &CollectArgs) -> Exit {
         .iter()
         .find(|recording| recording.recorded.header.scenario != first.recorded.header.scenario);
     if let Some(other) = other {
-        out.complain(format_args!(
-            "error: {} and {} are of different scenarios: one run is collected at a time",
+        out.eprintln(format_args!(
+            "error: {} and {} belong to different scenarios; collect one run at a time",
             first.path.display(),
             other.path.display()
         ));
@@ -68,29 +68,29 @@ pub fn collect(out: Out, registry: &Registry, args: &CollectArgs) -> Exit {
     let scenario = match first.scenario(&mut sources, registry) {
         Ok(scenario) => scenario,
         Err(error) => {
-            out.complain(format_args!("error: {error}"));
+            out.eprintln(format_args!("error: {error}"));
             return Exit::Io;
         }
     };
-    if let Some(why) = mixed(&scenario, &recordings) {
-        out.complain(format_args!("error: {why}"));
+    if let Some(message) = consistency_error(&scenario, &recordings) {
+        out.eprintln(format_args!("error: {message}"));
         return Exit::Usage;
     }
     let headers = recordings
         .iter()
         .map(|recording| &recording.recorded.header);
-    let keys = headers.map(|header| args.keyed.of_recording(&scenario, header));
+    let keys = headers.map(|header| args.keyed.keys_for(&scenario, header));
     let keys = match keys.collect::<Result<Vec<Keys>, String>>() {
         Ok(keys) => keys,
         Err(error) => {
-            out.complain(format_args!("error: {error}"));
+            out.eprintln(format_args!("error: {error}"));
             return Exit::Usage;
         }
     };
-    let outcome = match gather(&scenario, &recordings, &keys[0]) {
+    let outcome = match merge_recordings(&scenario, &recordings, &keys[0]) {
         Ok(outcome) => outcome,
-        Err(different) => {
-            out.complain(format_args!("error: {different}"));
+        Err(divergence) => {
+            out.eprintln(format_args!("error: {divergence}"));
             return Exit::Nondeterminism;
         }
     };
@@ -99,21 +99,21 @@ pub fn collect(out: Out, registry: &Registry, args: &CollectArgs) -> Exit {
         at: outcome.at,
         event: outcome.events,
     };
-    let panicked = (outcome.ended == Ended::Panicked)
-        .then(|| Panicked::new(at, "as a recording says".to_owned()));
-    let run = conclude(&scenario, outcome, panicked, simulated.metrics.steps);
+    let panicked = (outcome.stop_reason == StopReason::Panicked)
+        .then(|| Panicked::new(at, "from a recording".to_owned()));
+    let run = evaluate_outcome(&scenario, outcome, panicked, simulated.metrics.steps);
     let path = |path: &PathBuf| quoted(&path.to_string_lossy());
-    let mut words: Vec<String> = args.recordings.iter().map(path).collect();
+    let mut arguments: Vec<String> = args.recordings.iter().map(path).collect();
     if let Some(peers) = &args.keyed.peers {
-        words.extend(["--peers".to_owned(), path(peers)]);
+        arguments.extend(["--peers".to_owned(), path(peers)]);
     }
     for key in &args.keyed.key {
-        words.extend(["--key".to_owned(), path(key)]);
+        arguments.extend(["--key".to_owned(), path(key)]);
     }
-    let (id, folder) = match fresh_folder(&args.out, &scenario.name) {
-        Ok(folder) => folder,
+    let (id, dir) = match create_run_directory(&args.out, &scenario.name) {
+        Ok(dir) => dir,
         Err(error) => {
-            out.complain(format_args!("error: {error}"));
+            out.eprintln(format_args!("error: {error}"));
             return Exit::Io;
         }
     };
@@ -123,24 +123,28 @@ pub fn collect(out: Out, registry: &Registry, args: &CollectArgs) -> Exit {
         run: &run,
         simulated: &simulated,
         counts: &[],
-        site: &format!("{} recordings put together", recordings.len()),
-        apart: true,
-        again: &format!("{} udp collect {}", crate::plan::program(), words.join(" ")),
+        deployment: &format!("{} recordings merged", recordings.len()),
+        separate_processes: true,
+        reproduce_command: &format!(
+            "{} udp collect {}",
+            crate::plan::program(),
+            arguments.join(" ")
+        ),
         id: &id,
         root: &args.out,
     };
-    let document = finished.document();
+    let document = finished.to_json();
     if let Err(error) = finished.save(out, &document, 0) {
-        out.complain(format_args!("error: {error}"));
+        out.eprintln(format_args!("error: {error}"));
         return Exit::Io;
     }
     if args.json {
         let text = json::document(vec![document]);
         let text = serde_json::to_string_pretty(&text).unwrap_or_default();
-        out.answer(format_args!("{text}\n"));
+        out.print(format_args!("{text}\n"));
     } else {
-        out.answer(finished.screen(out, None));
-        out.answer(format_args!("saved  {}\n", folder.display()));
+        out.print(finished.render(out, None));
+        out.print(format_args!("saved      {}\n", dir.display()));
     }
     run.verdict.into()
 }

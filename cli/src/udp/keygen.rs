@@ -1,4 +1,4 @@
-//! `stormglass keygen`: the keys of a cluster, and a list of its peers to fill in.
+//! `stormglass keygen`: generates node keys and a peer list template.
 
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -9,54 +9,54 @@ use sim_core::kernel::id::NodeId;
 use udp::keys::{self, KeyError};
 use udp::peers::Peers;
 
-use crate::args::whole_number;
+use crate::args::parse_integer;
+use crate::console::Console;
 use crate::exit::Exit;
-use crate::out::Out;
 use crate::plan::quoted;
 
-/// `stormglass keygen`
+/// Arguments of `stormglass keygen`.
 #[derive(Clone, Debug, Args)]
 pub struct KeygenArgs {
-    /// A new folder
+    /// Directory to create
     #[arg(value_name = "DIR")]
     pub folder: PathBuf,
-    /// How many nodes
-    #[arg(short, long, value_name = "N", value_parser = whole_number::<u32>)]
+    /// Number of nodes
+    #[arg(short = 'n', long = "count", value_name = "N", value_parser = parse_integer::<u32>)]
     pub nodes: u32,
-    /// The name of the cluster
+    /// Cluster name
     #[arg(long, value_name = "NAME", default_value = "stormglass")]
     pub cluster: String,
 }
 
-/// The port of node 0 in the list.
-const PORT: u16 = 41_000;
+/// Port of node 0 in the template.
+const BASE_PORT: u16 = 41_000;
 
-/// Makes keys and the list.
-pub fn keygen(out: Out, args: &KeygenArgs) -> Exit {
+/// Writes the keys and the peer list.
+pub fn keygen(out: Console, args: &KeygenArgs) -> Exit {
     let nodes: Vec<NodeId> = (0..args.nodes).map(NodeId).collect();
     if nodes.is_empty() || args.nodes > 10_000 {
-        out.complain("error: --nodes: a cluster with keys has 1 to 10000 nodes");
+        out.eprintln("error: --count must be between 1 and 10000");
         return Exit::Usage;
     }
-    let made = match keys::generate(&args.folder, &nodes) {
-        Ok(made) => made,
+    let node_keys = match keys::generate(&args.folder, &nodes) {
+        Ok(node_keys) => node_keys,
         Err(error @ KeyError::Exists { .. }) => {
-            out.complain(format_args!("error: {error}"));
+            out.eprintln(format_args!("error: {error}"));
             return Exit::Usage;
         }
         Err(error) => {
-            out.complain(format_args!("error: {error}"));
+            out.eprintln(format_args!("error: {error}"));
             return Exit::Io;
         }
     };
-    let made: Vec<_> = made
+    let node_keys: Vec<_> = node_keys
         .into_iter()
         .map(|(node, key)| (node, Some(key)))
         .collect();
-    let peers = match Peers::local(&args.cluster, PORT, &made) {
+    let peers = match Peers::local(&args.cluster, BASE_PORT, &node_keys) {
         Ok(peers) => peers,
         Err(error) => {
-            out.complain(format_args!("error: {error}"));
+            out.eprintln(format_args!("error: {error}"));
             return Exit::Usage;
         }
     };
@@ -65,15 +65,15 @@ pub fn keygen(out: Out, args: &KeygenArgs) -> Exit {
     let file = options.write(true).create_new(true).open(&path);
     let written = file.and_then(|mut file| file.write_all(peers.to_string().as_bytes()));
     if let Err(error) = written {
-        out.complain(format_args!("error: {}: {error}", path.display()));
+        out.eprintln(format_args!("error: {}: {error}", path.display()));
         return Exit::Io;
     }
-    let folder = quoted(&args.folder.to_string_lossy());
-    out.answer(format_args!(
-        "wrote  {} keys, {folder}/node-0.key and so on: each belongs on the host of its node alone\n\
-         wrote  {folder}/peers.ron: put the real addresses in, then copy it to every host\n\
-         try    stormglass udp node FILE --id 0 --peers {folder}/peers.ron --key {folder}/node-0.key --fresh\n",
+    let dir = quoted(&args.folder.to_string_lossy());
+    out.print(format_args!(
+        "created  {} keys ({dir}/node-0.key, ...); copy each key only to its node's host\n\
+         created  {dir}/peers.ron; fill in the real addresses, then copy it to every host\n\
+         run      stormglass udp node FILE --id 0 --peers {dir}/peers.ron --key {dir}/node-0.key --fresh\n",
         args.nodes
     ));
-    Exit::Held
+    Exit::Success
 }

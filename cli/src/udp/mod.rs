@@ -2,7 +2,7 @@
 
 mod child;
 mod collect;
-mod keyed;
+mod key_args;
 mod keygen;
 mod node;
 mod replay;
@@ -15,42 +15,42 @@ use std::io;
 use clap::Subcommand;
 use scenarios::registry::Registry;
 
+use crate::console::Console;
 use crate::exit::Exit;
-use crate::out::Out;
 
 pub use keygen::{KeygenArgs, keygen};
 pub use replay::{ReplayArgs, replay};
 
-/// `stormglass udp`
+/// Subcommands of `stormglass udp`.
 #[derive(Debug, Subcommand)]
-pub enum Udp {
-    /// All nodes of a scenario on this host
+pub enum UdpCommand {
+    /// Run all nodes of a scenario on this host
     #[command(arg_required_else_help = true)]
-    Run(run::RunArgs),
-    /// One node of a scenario, for a cluster of several hosts
+    Run(run::UdpRunArgs),
+    /// Run one node of a multi-host cluster
     #[command(arg_required_else_help = true)]
     Node(node::NodeArgs),
-    /// Put the recordings of the nodes together and judge the whole
+    /// Merge the recordings of the nodes and check the assertions
     #[command(arg_required_else_help = true)]
     Collect(collect::CollectArgs),
-    /// One node of `udp run --processes`
+    /// Run one node for `udp run --processes`
     #[command(hide = true)]
     Child(child::ChildArgs),
 }
 
-/// Does what is asked for.
-pub fn udp(out: Out, registry: &Registry, command: &Udp) -> Exit {
+/// Runs the subcommand.
+pub fn udp(out: Console, registry: &Registry, command: &UdpCommand) -> Exit {
     udp::platform::raise_open_file_limit();
     match command {
-        Udp::Child(args) => child::child(out, registry, args),
-        Udp::Run(args) => run::run(out, registry, args),
-        Udp::Node(args) => node::node(out, registry, args),
-        Udp::Collect(args) => collect::collect(out, registry, args),
+        UdpCommand::Child(args) => child::child(out, registry, args),
+        UdpCommand::Run(args) => run::run(out, registry, args),
+        UdpCommand::Node(args) => node::node(out, registry, args),
+        UdpCommand::Collect(args) => collect::collect(out, registry, args),
     }
 }
 
-/// What it means that recordings cannot be read: that there are none is a mistake of who asks for them.
-fn unread(error: &io::Error) -> Exit {
+/// Returns the exit status for unreadable recordings. Missing recordings are a usage error.
+fn exit_for_read_error(error: &io::Error) -> Exit {
     match error.kind() {
         io::ErrorKind::NotFound => Exit::Usage,
         _ => Exit::Io,

@@ -5,163 +5,164 @@ use std::fs;
 use std::path::PathBuf;
 
 use clap::Args;
-use cluster::{Deployment, Start, Supervisor, keys_of_files};
-use scenarios::format::Need;
+use cluster::{Deployment, StartConditions, Supervisor, keys_from_files};
+use scenarios::format::LinkGuarantee;
 use scenarios::registry::Registry;
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::{SimTime, Span};
-use sim_core::sim::{Counters, Ended};
-use udp::counts::Counts;
-use udp::drive::{Failure, Listener, Order, Status};
+use sim_core::kernel::time::{SimDuration, SimTime};
+use sim_core::sim::{Counters, StopReason};
+use udp::counts::LoopStats;
+use udp::event_loop::{Listener, LoopCommand, LoopError, LoopStatus};
 use udp::peers::Peers;
-use udp::store::Opening;
+use udp::store::OpenMode;
 
-use super::keyed::told;
+use super::key_args::key_error_message;
 use super::signals::Signals;
-use crate::args::{Overriding, time, whole_number};
+use crate::args::{OverrideArgs, parse_duration, parse_integer};
+use crate::console::Console;
 use crate::exit::Exit;
-use crate::out::Out;
 use crate::plan;
 
-/// `stormglass udp node`
+/// Arguments of `stormglass udp node`.
 #[derive(Clone, Debug, Args)]
 pub struct NodeArgs {
-    /// The scenario, the same for all nodes
+    /// Scenario file, identical on all nodes
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
-    /// Which node this is
-    #[arg(long, value_name = "N", value_parser = whole_number::<u32>)]
+    /// Id of this node
+    #[arg(long, value_name = "N", value_parser = parse_integer::<u32>)]
     pub id: u32,
-    /// Who is where
+    /// Peer list with the address of every node
     #[arg(long, value_name = "FILE")]
     pub peers: PathBuf,
-    /// The key of this node, where the peers have keys
+    /// Key file of this node, if the peers have keys
     #[arg(long, value_name = "FILE")]
     pub key: Option<PathBuf>,
-    /// What the node must not forget: its database, made with --fresh
+    /// Database for the node's persistent state; create it with --fresh
     #[arg(long, value_name = "FILE")]
     pub state: Option<PathBuf>,
-    /// This is the first life of the node: there is no database yet
+    /// Start the first incarnation, with a new database
     #[arg(long)]
     pub fresh: bool,
-    /// The node has run, and its database is lost: it begins anew, and the others know that
+    /// Restart with a new database after the old one was lost
     #[arg(long, conflicts_with = "fresh")]
     pub lost: bool,
     /// Overrides, the same for all nodes
     #[command(flatten)]
-    pub overriding: Overriding,
-    /// Leave delay, loss, duplication and corruption to the real network; nodes still fail as the scenario says
+    pub overriding: OverrideArgs,
+    /// Do not inject delay, loss, duplication or corruption; node faults still apply
     #[arg(long)]
     pub own_network: bool,
-    /// How long to go on after SIGTERM or Ctrl-C
-    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = time)]
-    pub drain: Span,
-    /// Where on the scenario's clock this life begins
-    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = time)]
-    pub since: Span,
-    /// Where its recording goes
-    #[arg(short, long, value_name = "DIR", default_value = "runs/node")]
+    /// Time to keep running after SIGTERM or Ctrl-C
+    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = parse_duration)]
+    pub drain: SimDuration,
+    /// Scenario time at which this incarnation starts
+    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = parse_duration)]
+    pub since: SimDuration,
+    /// Output directory for the recording
+    #[arg(short = 'o', long = "output", value_name = "DIR")]
+    #[arg(default_value = "runs/node")]
     pub out: PathBuf,
 }
 
 /// Runs one node.
-pub fn node(out: Out, registry: &Registry, args: &NodeArgs) -> Exit {
+pub fn node(out: Console, registry: &Registry, args: &NodeArgs) -> Exit {
     let files = std::slice::from_ref(&args.file);
     let planned = match plan::plan(out, registry, files, &args.overriding) {
         Ok((_, planned)) => planned,
         Err(exit) => return exit,
     };
     let [planned] = planned.as_slice() else {
-        out.complain("error: a node runs one scenario or one variant");
+        out.eprintln("error: a node runs one scenario or one variant");
         return Exit::Usage;
     };
-    let complain = |error: &dyn std::fmt::Display| {
-        out.complain(format_args!("error: {error}"));
+    let usage_error = |error: &dyn std::fmt::Display| {
+        out.eprintln(format_args!("error: {error}"));
         Exit::Usage
     };
     let peers = match Peers::read(&args.peers) {
         Ok(peers) => peers,
-        Err(error) => return complain(&error),
+        Err(error) => return usage_error(&error),
     };
     let scenario = &planned.scenario;
     let nodes = scenario.nodes as usize;
     if peers.addresses().len() != nodes {
-        return complain(&format_args!(
-            "{} has {} peers, and the scenario {nodes} nodes",
+        return usage_error(&format_args!(
+            "{} lists {} peers, but the scenario has {nodes} nodes",
             args.peers.display(),
             peers.addresses().len()
         ));
     }
     if args.id >= scenario.nodes {
-        return complain(&format_args!(
-            "--id {}: the nodes are 0 to {}",
+        return usage_error(&format_args!(
+            "--id {}: expected a node from 0 to {}",
             args.id,
             nodes - 1
         ));
     }
-    let keys = match keys_of_files(scenario, args.key.as_slice(), Some(&peers)) {
+    let keys = match keys_from_files(scenario, args.key.as_slice(), Some(&peers)) {
         Ok(keys) => keys,
-        Err(error) => return complain(&told(error)),
+        Err(error) => return usage_error(&key_error_message(error)),
     };
-    let authentic = scenario.links.promise() == Need::Authenticated;
-    if authentic && keys.names.is_empty() {
-        return complain(
-            &"the links of this scenario are authenticated, and the peers have no keys: `stormglass keygen` makes them",
+    let is_authenticated = scenario.links.guarantee() == LinkGuarantee::Authenticated;
+    if is_authenticated && keys.fingerprints.is_empty() {
+        return usage_error(
+            &"this scenario uses authenticated links, but the peers have no keys; generate them with `stormglass keygen`",
         );
     }
-    if peers.multicast().is_some() && !keys.names.is_empty() {
+    if peers.multicast().is_some() && !keys.fingerprints.is_empty() {
         out.note(
             "note: authenticated datagrams have one receiver, so the multicast address is not used",
         );
     }
     let id = NodeId(args.id);
-    if let Some((other, _)) = keys.names.iter().find(|(owner, _)| *owner != id) {
-        return complain(&format_args!(
-            "--key is the key of {other}, and this is {id}"
+    if let Some((other, _)) = keys.fingerprints.iter().find(|(owner, _)| *owner != id) {
+        return usage_error(&format_args!(
+            "--key belongs to {other}, but this node is {id}"
         ));
     }
     if let Err(error) = fs::create_dir_all(&args.out) {
-        out.complain(format_args!("error: {}: {error}", args.out.display()));
+        out.eprintln(format_args!("error: {}: {error}", args.out.display()));
         return Exit::Io;
     }
     let state = args.state.clone();
     let deployment = Deployment {
         scenario,
         file: &planned.file,
-        here: BTreeSet::from([id]),
+        local_nodes: BTreeSet::from([id]),
         first: id,
         cluster: peers.cluster().to_owned(),
         addresses: peers.addresses(),
         group: peers.multicast(),
         keys: keys.keys,
-        key_names: keys.names,
+        key_fingerprints: keys.fingerprints,
         state: state.unwrap_or_else(|| args.out.join(format!("{id}.redb"))),
-        opening: match (args.fresh, args.lost) {
-            (true, _) => Opening::Fresh,
-            (_, true) => Opening::Lost,
-            _ => Opening::Existing,
+        open_mode: match (args.fresh, args.lost) {
+            (true, _) => OpenMode::Fresh,
+            (_, true) => OpenMode::Lost,
+            _ => OpenMode::Existing,
         },
-        folder: args.out.clone(),
+        directory: args.out.clone(),
         name: id.to_string(),
         own_network: args.own_network,
     };
     let signals = Signals::listen();
-    match live(out, deployment, args, &signals) {
+    match run_standalone(out, deployment, args, &signals) {
         Ok(exit) => exit,
         Err(failure) => {
-            out.complain(format_args!("error: {failure}"));
+            out.eprintln(format_args!("error: {failure}"));
             Exit::Io
         }
     }
 }
 
-/// Runs a node that a person started.
-fn live(
-    out: Out,
+/// Runs a standalone node.
+fn run_standalone(
+    out: Console,
     deployment: Deployment<'_>,
     args: &NodeArgs,
     signals: &Signals,
-) -> Result<Exit, Failure> {
+) -> Result<Exit, LoopError> {
     let (id, scenario) = (deployment.first, deployment.scenario);
     out.note(format_args!(
         "{id} of {} at {}, cluster {:?}; recording in {}",
@@ -172,12 +173,12 @@ fn live(
     ));
     let since = SimTime::ZERO.after(args.since);
     let start = if args.fresh {
-        Start {
+        StartConditions {
             since,
-            ..Start::now()
+            ..StartConditions::now()
         }
     } else {
-        Start::again(scenario, since)
+        StartConditions::restart(scenario, since)
     };
     let mut standalone = Standalone {
         supervisor: Supervisor::new(&deployment, &signals.stop, args.drain)?,
@@ -186,7 +187,7 @@ fn live(
     };
     let outcome = deployment.run(&mut standalone, |_| Ok(start))?;
     let (counters, counts) = (&outcome.outcome.counters, &outcome.ran.counts);
-    out.answer(format_args!(
+    out.print(format_args!(
         "{id}: {} messages sent, {} received, {} indications; {} datagrams sent, {} received\n",
         counters.messages,
         counters.received,
@@ -195,36 +196,36 @@ fn live(
         counts.sockets.received
     ));
     standalone.supervisor.finish()?;
-    Ok(match (signals.asked(), outcome.ran.ended) {
+    Ok(match (signals.requested_exit(), outcome.ran.stop_reason) {
         (Some(exit), _) => exit,
-        (None, Ended::Panicked) => Exit::Panicked,
-        (None, Ended::Events | Ended::Memory) => Exit::Inconclusive,
-        (None, _) => Exit::Held,
+        (None, StopReason::Panicked) => Exit::Panicked,
+        (None, StopReason::Events | StopReason::Memory) => Exit::Inconclusive,
+        (None, _) => Exit::Success,
     })
 }
 
-/// A node that a person started.
+/// A node that was started by hand.
 struct Standalone {
     supervisor: Supervisor,
-    out: Out,
+    out: Console,
     now: SimTime,
 }
 
 impl Listener for Standalone {
-    fn order(&mut self, status: &Status) -> Order {
+    fn command(&mut self, status: &LoopStatus) -> LoopCommand {
         self.now = status.now;
-        self.supervisor.order(status)
+        self.supervisor.command(status)
     }
 
-    fn crashed(&mut self, node: NodeId, fault: u32, returns: Option<(SimTime, bool)>) {
+    fn on_crash(&mut self, node: NodeId, fault: u32, restart: Option<(SimTime, bool)>) {
         self.out.note(format_args!(
-            "{node} crashes here, by faults[{fault}]; start it again without --fresh, and with --since {}ms",
-            returns.map_or(self.now, |(at, _)| at)
+            "{node} crashes now (faults[{fault}]); restart it without --fresh and with --since {}ms",
+            restart.map_or(self.now, |(at, _)| at)
         ));
         udp::platform::crash();
     }
 
-    fn metrics(&mut self, now: SimTime, counts: &Counts, counters: &Counters) {
-        self.supervisor.metrics(now, counts, counters);
+    fn on_metrics(&mut self, now: SimTime, counts: &LoopStats, counters: &Counters) {
+        self.supervisor.on_metrics(now, counts, counters);
     }
 }

@@ -1,4 +1,4 @@
-//! `stormglass replay`: the recorded inputs of a real run, fed to the same protocol in the simulator.
+//! `stormglass replay`: feeds the recorded inputs of a UDP run to the same protocol in the simulator.
 
 use std::path::{Path, PathBuf};
 
@@ -8,66 +8,66 @@ use scenarios::bundle::{has_recordings, is_bundle, unpack};
 use scenarios::format::Sources;
 use scenarios::registry::Registry;
 
-use super::keyed::Keyed;
-use super::unread;
-use crate::build::tell_other;
-use crate::bundle::{done_again, tell};
+use super::exit_for_read_error;
+use super::key_args::KeyArgs;
+use crate::build_id::note_if_other_build;
+use crate::bundle::{report_fingerprint_match, rerun_fingerprint};
+use crate::console::Console;
 use crate::exit::Exit;
-use crate::out::Out;
 
-/// `stormglass replay`
+/// Arguments of `stormglass replay`.
 #[derive(Clone, Debug, Args)]
 pub struct ReplayArgs {
-    /// The folder of a real run, a recording, a bundle, or `latest`
+    /// The directory of a UDP run, a recording, a bundle, or `latest`
     #[arg(default_value = "latest")]
     pub run: String,
-    /// The keys that were used, if any, and who was where
+    /// Keys and peer list of the run, if it used keys
     #[command(flatten)]
-    pub keyed: Keyed,
-    /// Where run folders are
-    #[arg(short, long, value_name = "DIR", default_value = "runs")]
+    pub keyed: KeyArgs,
+    /// Directory of the run directories
+    #[arg(long = "runs", value_name = "DIR", default_value = "runs")]
     pub out: PathBuf,
 }
 
-/// Does a simulated run again that was handed over.
-fn simulated(out: Out, registry: &Registry, folder: &Path) -> Exit {
-    let here = done_again(registry, folder);
-    if tell(out, folder, here.as_deref()) {
-        out.answer("SAME   a simulated run, event by event\n");
-        return Exit::Held;
+/// Re-executes a simulated run from a bundle.
+fn replay_simulated(out: Console, registry: &Registry, dir: &Path) -> Exit {
+    let fingerprint = rerun_fingerprint(registry, dir);
+    if report_fingerprint_match(out, dir, fingerprint.as_deref()) {
+        out.print("SAME   the simulated run was reproduced\n");
+        return Exit::Success;
     }
-    out.answer("DIFFERENT   another build of this program may do another run\n");
+    out.print("DIFFERENT   the run may have been made by another build\n");
     Exit::Nondeterminism
 }
 
 /// Replays a run and compares every output.
-pub fn replay(out: Out, registry: &Registry, args: &ReplayArgs) -> Exit {
+pub fn replay(out: Console, registry: &Registry, args: &ReplayArgs) -> Exit {
     let mut path = if args.run == "latest" {
-        scenarios::folder::latest(&args.out)
+        scenarios::run_directory::latest(&args.out)
     } else {
         PathBuf::from(&args.run)
     };
     if is_bundle(&path) {
         path = match unpack(&args.out, &path) {
-            Ok(folder) => folder,
+            Ok(dir) => dir,
             Err(error) => {
-                out.complain(format_args!("error: {error}"));
+                out.eprintln(format_args!("error: {error}"));
                 return Exit::Io;
             }
         };
-        // What was simulated has no recording, and needs none.
+        // A simulated run needs no recording.
         if !has_recordings(&path) {
-            return simulated(out, registry, &path);
+            return replay_simulated(out, registry, &path);
         }
     }
     let (recordings, notes) = match read_all(&path) {
         Ok(read) => read,
         Err(error) => {
-            out.complain(format_args!("error: {error}"));
+            out.eprintln(format_args!("error: {error}"));
             if error.kind() == std::io::ErrorKind::NotFound {
-                out.complain("`stormglass udp run FILE` records one");
+                out.eprintln("use `stormglass udp run FILE` to record a run");
             }
-            return unread(&error);
+            return exit_for_read_error(&error);
         }
     };
     for note in notes {
@@ -79,40 +79,37 @@ pub fn replay(out: Out, registry: &Registry, args: &ReplayArgs) -> Exit {
         let scenario = match recording.scenario(&mut sources, registry) {
             Ok(scenario) => scenario,
             Err(error) => {
-                out.complain(format_args!("error: {error}"));
+                out.eprintln(format_args!("error: {error}"));
                 return Exit::Io;
             }
         };
         let part = &recording.recorded.header.part;
         if let Some(node) = part.here.iter().find(|node| node.0 >= scenario.nodes) {
             let path = recording.path.display();
-            out.complain(format_args!(
-                "error: {path}: the scenario in it has no {node}"
+            out.eprintln(format_args!(
+                "error: {path}: the recorded scenario has no {node}"
             ));
             return Exit::Io;
         }
-        let keys = match args
-            .keyed
-            .of_recording(&scenario, &recording.recorded.header)
-        {
+        let keys = match args.keyed.keys_for(&scenario, &recording.recorded.header) {
             Ok(keys) => keys,
             Err(error) => {
-                out.complain(format_args!("error: {error}"));
+                out.eprintln(format_args!("error: {error}"));
                 return Exit::Usage;
             }
         };
         let replayed = recording.replay(&scenario, keys, None);
-        if let Some(different) = replayed.different {
-            tell_other(out, &recording.path);
-            out.answer(format_args!("{}: {different}\n", recording.path.display()));
-            out.answer("NONDETERMINISM   the protocol did not do again what it did\n");
+        if let Some(divergence) = replayed.divergence {
+            note_if_other_build(out, &recording.path);
+            out.print(format_args!("{}: {divergence}\n", recording.path.display()));
+            out.print("NONDETERMINISM   the replay differs from the recording\n");
             return Exit::Nondeterminism;
         }
         inputs += replayed.inputs;
         outputs += replayed.outputs;
         if recording.recorded.torn {
             out.note(format_args!(
-                "note: {} ends in the middle of an entry: its process was killed there",
+                "note: {} ends with a partial entry, because its process was killed",
                 recording.path.display()
             ));
         }
@@ -122,9 +119,9 @@ pub fn replay(out: Out, registry: &Registry, args: &ReplayArgs) -> Exit {
     } else {
         "recordings"
     };
-    out.answer(format_args!(
+    out.print(format_args!(
         "SAME   {} {plural}: {inputs} inputs gave the same {outputs} outputs, byte for byte\n",
         recordings.len()
     ));
-    Exit::Held
+    Exit::Success
 }

@@ -1,144 +1,156 @@
-//! A real run, told: what held, and the simulated run beside it.
+//! The report of a UDP run, side by side with its simulation.
 
 use std::fmt::Write;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use scenarios::folder::{self, Files, TraceFile};
 use scenarios::format::{Scenario, Sources};
 use scenarios::json;
-use scenarios::run::{Options, Run, Verdict, out_of_reach};
-use scenarios::trace::Header;
+use scenarios::run::{Run, RunOptions, Verdict, real_time_limitations};
+use scenarios::run_directory::{self, Files, TraceFile};
+use scenarios::trace::TraceHeader;
 use serde_json::{Value, json};
-use sim_core::kernel::distribution::Distribution;
+use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::property::Moment;
-use sim_core::kernel::time::{SimTime, Span};
-use sim_core::trace::{Trace, What};
-use udp::counts::Counts;
+use sim_core::kernel::time::SimDuration;
+use sim_core::trace::{Trace, TraceEventKind};
+use udp::counts::LoopStats;
 
-use crate::build::build;
-use crate::out::Out;
+use crate::build_id::build_id;
+use crate::console::Console;
 use crate::plan;
-use crate::screen::{self, RunName, RunReport};
+use crate::run_report::{self, RunName, RunReport};
 
-/// A real run that is over, and the same scenario simulated.
+/// A finished UDP run and the simulation of the same scenario.
 pub struct FinishedRun<'a> {
     pub sources: &'a Sources,
     pub scenario: &'a Scenario,
     pub run: &'a Run,
     pub simulated: &'a Run,
-    /// What the sockets counted, a process each; nothing where only recordings are left. Then nobody knows either
-    /// whether the clocks of the hosts agreed.
-    pub counts: &'a [Counts],
-    /// `4 nodes on 127.0.0.1, one process`.
-    pub site: &'a str,
-    /// Every node was a process of its own.
-    pub apart: bool,
-    /// The command that runs it again.
-    pub again: &'a str,
-    /// Of the run folder, below the folder of all runs.
+    /// Socket counters per process. Empty for collected recordings, whose host clocks may also disagree.
+    pub counts: &'a [LoopStats],
+    /// Description of the deployment, such as `4 nodes on 127.0.0.1, one process`.
+    pub deployment: &'a str,
+    /// Whether each node ran in a separate process.
+    pub separate_processes: bool,
+    /// The command that reproduces the run.
+    pub reproduce_command: &'a str,
+    /// Path of the run directory, relative to `root`.
     pub id: &'a Path,
-    /// The folder of all runs.
+    /// Directory of the run directories.
     pub root: &'a Path,
 }
 
 /// Simulates the same scenario, with its trace.
 pub fn simulate(scenario: &Scenario) -> Run {
-    let options = Options {
+    let options = RunOptions {
         record: true,
-        ..Options::default()
+        ..RunOptions::default()
     };
     scenarios::run::run(scenario, options)
 }
 
 impl FinishedRun<'_> {
-    /// The run as JSON.
-    pub fn document(&self) -> Value {
-        let mut document = json::run(self.sources, self.scenario, self.run, self.again);
-        let simulated = json::run(self.sources, self.scenario, self.simulated, self.again);
+    /// Returns the run as JSON.
+    pub fn to_json(&self) -> Value {
+        let mut document = json::run(
+            self.sources,
+            self.scenario,
+            self.run,
+            self.reproduce_command,
+        );
+        let simulated = json::run(
+            self.sources,
+            self.scenario,
+            self.simulated,
+            self.reproduce_command,
+        );
         if let Value::Object(fields) = &mut document {
             fields.insert("world".to_owned(), json!("udp"));
-            fields.insert("apart".to_owned(), json!(self.apart));
+            fields.insert("apart".to_owned(), json!(self.separate_processes));
             fields.insert("datagrams".to_owned(), json!(self.counts));
-            let beside = json!({
+            let comparison = json!({
                 "verdict": simulated["verdict"],
                 "metrics": simulated["metrics"],
                 "message_latency_ns": percentiles(&latencies(self.simulated.trace.as_ref())),
             });
-            fields.insert("simulated".to_owned(), beside);
+            fields.insert("simulated".to_owned(), comparison);
             let latencies = percentiles(&self.latencies());
             fields.insert("message_latency_ns".to_owned(), latencies);
         }
         document
     }
 
-    /// Writes the run folder.
-    pub fn save(&self, out: Out, document: &Value, wall_ms: u64) -> io::Result<PathBuf> {
+    /// Writes the run directory.
+    pub fn save(&self, out: Console, document: &Value, wall_ms: u64) -> io::Result<PathBuf> {
         let files = Files {
             scenario: self.scenario,
             id: self.id.to_owned(),
             result: document,
-            report: &self.screen(out.plain(), None),
+            report: &self.render(out.plain(), None),
             fingerprint: self.run.fingerprint,
             metrics: &self.run.metrics.all(),
             wall_ms,
-            build: build(out),
+            build: build_id(out),
         };
         let trace = self.run.trace.as_ref().map(|trace| {
-            let header = Header::of(self.scenario, screen::params(self.scenario));
+            let header = TraceHeader::of(self.scenario, run_report::params(self.scenario));
             let mut file = TraceFile::create(self.root, self.id, &header)?;
             file.keep(trace);
             Ok::<_, io::Error>(file)
         });
-        let saved = folder::write(self.root, &files, trace.transpose())?;
+        let saved = run_directory::write(self.root, &files, trace.transpose())?;
         saved.no_trace.map_or(Ok(saved.path), Err)
     }
 
-    /// What is printed. Of `many` runs, one that passed is a line.
-    pub fn screen(&self, out: Out, many: Option<usize>) -> String {
-        let name = if many.is_some() {
+    /// Returns the report. A passing run among several gets one line.
+    pub fn render(&self, out: Console, name_width: Option<usize>) -> String {
+        let name = if name_width.is_some() {
             plan::quoted(&self.root.join(self.id).to_string_lossy())
         } else {
             "latest".to_owned()
         };
-        let flag = if many.is_some() {
+        let flag = if name_width.is_some() {
             String::new()
         } else {
-            screen::folder_flag(self.root)
+            run_report::runs_flag(self.root)
         };
-        let called = RunName { name, flag };
+        let called = RunName {
+            name,
+            runs_flag: flag,
+        };
         let shown = RunReport {
             sources: self.sources,
             scenario: self.scenario,
             run: self.run,
-            again: self.again,
+            reproduce_command: self.reproduce_command,
             traced: self.run.trace.is_some(),
-            called: &called,
-            twice: false,
-            wall: None,
-            time: "real time",
+            run_name: &called,
+            ran_twice: false,
+            wall_time: None,
+            time_label: "real time",
         };
-        let screen = shown.screen(out, many);
-        if many.is_some() && self.run.verdict == Verdict::Pass {
+        let screen = shown.render(out, name_width);
+        if name_width.is_some() && self.run.verdict == Verdict::Pass {
             return screen;
         }
-        let mut text = format!("udp: {}\n", self.site);
-        for said in out_of_reach(self.scenario, self.apart) {
-            let _ = writeln!(text, "  out of reach: {said}");
+        let mut text = format!("udp: {}\n", self.deployment);
+        for label in real_time_limitations(self.scenario, self.separate_processes) {
+            let _ = writeln!(text, "  not applied over UDP: {label}");
         }
         text.push_str(&screen);
-        text.push_str(&self.side_by_side());
+        text.push_str(&self.comparison_table());
         text
     }
 
-    /// How long messages really took, if that can be told.
-    fn latencies(&self) -> Distribution {
+    /// Returns the measured message latencies, if the clocks are comparable.
+    fn latencies(&self) -> Histogram {
         let clocks_agree = !self.counts.is_empty();
         latencies(self.run.trace.as_ref().filter(|_| clocks_agree))
     }
 
-    /// Real and simulated, side by side.
-    fn side_by_side(&self) -> String {
+    /// Tabulates the real and simulated metrics.
+    fn comparison_table(&self) -> String {
         let mut text = String::new();
         let (real, virt) = (&self.run.metrics.counters, &self.simulated.metrics.counters);
         let mut row = |name: &str, real: String, simulated: String| {
@@ -146,21 +158,21 @@ impl FinishedRun<'_> {
         };
         row("", "real".to_owned(), "simulated".to_owned());
         let mut known = self.run.metrics.of_port.iter();
-        let said = match known.any(|metric| metric.name == "deliveries") {
+        let label = match known.any(|metric| metric.name == "deliveries") {
             true => "deliveries",
             false => "indications",
         };
         for (name, real, virt) in [
             ("messages", real.messages, virt.messages),
             ("received", real.received, virt.received),
-            (said, real.indications, virt.indications),
+            (label, real.indications, virt.indications),
         ] {
             row(name, real.to_string(), virt.to_string());
         }
         let (real, simulated) = (self.latencies(), latencies(self.simulated.trace.as_ref()));
         for (name, thousandths) in PERCENTILES {
-            let shown = |all: &Distribution| match all.percentile(thousandths) {
-                Some(span) => format!("{}ms", SimTime::ZERO.after(span)),
+            let shown = |all: &Histogram| match all.percentile(thousandths) {
+                Some(duration) => duration.rounded().to_string(),
                 None => "-".to_owned(),
             };
             let name = format!("message latency {name}");
@@ -169,55 +181,55 @@ impl FinishedRun<'_> {
         if self.counts.is_empty() {
             return text;
         }
-        let sum = |of: fn(&Counts) -> u64| self.counts.iter().map(of).sum::<u64>();
-        let refused = sum(|counts| counts.datagrams.datagrams - counts.datagrams.opened);
+        let sum = |of: fn(&LoopStats) -> u64| self.counts.iter().map(of).sum::<u64>();
+        let rejected = sum(|counts| counts.datagrams.datagrams - counts.datagrams.opened);
         let lost = sum(|counts| counts.kernel_drops + counts.sockets.send_lost.total());
         let _ = writeln!(
             text,
-            "datagrams  {} sent, {} received, {lost} lost by this host, {refused} refused",
+            "datagrams  {} sent, {} received, {lost} lost by this host, {rejected} refused",
             sum(|counts| counts.sockets.sent),
             sum(|counts| counts.sockets.received),
         );
-        let counted = [
+        let drops = [
             (
                 sum(|counts| counts.messages.too_large),
                 "messages were larger than 64 KiB and not sent",
             ),
             (
                 sum(|counts| counts.messages.queue_full),
-                "datagrams found no room in the send buffers",
+                "datagrams were dropped because the send buffer was full",
             ),
             (
                 sum(|counts| counts.kernel_drops),
-                "datagrams came faster than they were read",
+                "datagrams arrived faster than they were read",
             ),
             (
                 sum(|counts| counts.messages.inbox_full),
-                "messages came when too much was waiting already",
+                "messages were dropped because the receive queue was full",
             ),
         ];
-        for (count, what) in counted.into_iter().filter(|(count, _)| *count > 0) {
-            let _ = writeln!(text, "warning: {count} {what}");
+        for (count, description) in drops.into_iter().filter(|(count, _)| *count > 0) {
+            let _ = writeln!(text, "warning: {count} {description}");
         }
         let pauses = sum(|counts| counts.pauses);
         if pauses > 0 {
             let _ = writeln!(
                 text,
-                "warning: a loop was away for more than a second, {pauses} times: this host has too much to do"
+                "warning: an event loop stalled for more than a second, {pauses} times; this host is overloaded"
             );
         }
         text
     }
 }
 
-/// Which percentiles are told, and in thousandths.
+/// The reported percentiles, each with its rank in thousandths.
 const PERCENTILES: [(&str, u16); 3] = [("p50", 500), ("p90", 900), ("p99", 990)];
 
-/// How long messages took from their send to their receipt.
-fn latencies(trace: Option<&Trace>) -> Distribution {
-    let mut latencies = Distribution::new();
+/// Returns the times from send to receipt.
+fn latencies(trace: Option<&Trace>) -> Histogram {
+    let mut latencies = Histogram::new();
     for record in trace.iter().flat_map(|trace| &trace.records) {
-        if let What::Recv { sent, from, .. } = record.what
+        if let TraceEventKind::Recv { sent, from, .. } = record.what
             && from != record.node
         {
             let (at, event) = (record.at, record.id);
@@ -227,9 +239,12 @@ fn latencies(trace: Option<&Trace>) -> Distribution {
     latencies
 }
 
-/// The percentiles in ns, as JSON; null if there was no message.
-fn percentiles(latencies: &Distribution) -> Value {
-    let told = PERCENTILES.map(|(_, thousandths)| latencies.percentile(thousandths));
-    let told: Option<Vec<u64>> = told.iter().map(|span| span.map(Span::as_nanos)).collect();
-    json!(told)
+/// Returns the percentiles in nanoseconds as JSON, or null without messages.
+fn percentiles(latencies: &Histogram) -> Value {
+    let values = PERCENTILES.map(|(_, thousandths)| latencies.percentile(thousandths));
+    let values: Option<Vec<u64>> = values
+        .iter()
+        .map(|duration| duration.map(SimDuration::as_nanos))
+        .collect();
+    json!(values)
 }

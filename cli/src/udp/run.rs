@@ -1,4 +1,4 @@
-//! `stormglass udp run`: all nodes of a scenario on this host, judged by the same sentences.
+//! `stormglass udp run`: runs all nodes of a scenario on this host and checks its assertions.
 
 use std::env;
 use std::io;
@@ -7,126 +7,130 @@ use std::process::Command;
 use std::time::Instant;
 
 use clap::Args;
-use cluster::{NODES_MAX, RealRun, addresses, fresh_folder, group_of};
+use cluster::{NODES_MAX, RealRun, addresses, create_run_directory, multicast_group};
 use scenarios::format::Sources;
 use scenarios::json;
 use scenarios::registry::Registry;
-use scenarios::run::{Run, Verdict, conclude};
-use sim_core::kernel::time::Span;
-use udp::drive::Failure;
+use scenarios::run::{Run, Verdict, evaluate_outcome};
+use sim_core::kernel::time::SimDuration;
+use udp::event_loop::LoopError;
 
 use super::report::{FinishedRun, simulate};
 use super::signals::Signals;
-use crate::args::{Overriding, time};
-use crate::build::build;
+use crate::args::{OverrideArgs, parse_duration};
+use crate::build_id::build_id;
+use crate::console::Console;
 use crate::exit::Exit;
 use crate::files;
-use crate::out::Out;
-use crate::plan::{self, Planned};
+use crate::plan::{self, PlannedRun};
 use crate::progress::Progress;
-use crate::screen;
+use crate::run_report;
 
-/// `stormglass udp run`
+/// Arguments of `stormglass udp run`.
 #[derive(Clone, Debug, Args)]
-pub struct RunArgs {
-    /// Scenario files, folders of them, or `-` for standard input
-    #[arg(required = true, value_name = "FILE|FOLDER")]
+pub struct UdpRunArgs {
+    /// Scenario files, directories, or `-` for standard input
+    #[arg(required = true, value_name = "PATH")]
     pub files: Vec<PathBuf>,
     /// Overrides
     #[command(flatten)]
-    pub overriding: Overriding,
+    pub overriding: OverrideArgs,
     /// Run each node in its own process; a crash kills that process
     #[arg(long)]
     pub processes: bool,
-    /// Leave delay, loss, duplication and corruption to the real network; nodes still fail as the scenario says
+    /// Do not inject delay, loss, duplication or corruption; node faults still apply
     #[arg(long)]
     pub own_network: bool,
-    /// The address of all nodes; IPv6 works too
+    /// IPv4 or IPv6 address to bind
     #[arg(long, value_name = "IP", default_value = "127.0.0.1")]
     pub bind: std::net::IpAddr,
-    /// The port of node 0; those of the others follow. Without it, any that are free
+    /// Port of node 0; the other nodes use the following ports [default: any free ports]
     #[arg(long, value_name = "PORT")]
     pub port: Option<u16>,
-    /// Leave out runs that take longer than this in the simulator
-    #[arg(long, value_name = "TIME", value_parser = time)]
-    pub longest: Option<Span>,
-    /// How long to go on after SIGTERM or Ctrl-C
-    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = time)]
-    pub drain: Span,
+    /// Skip scenarios that take longer than this in virtual time
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    pub longest: Option<SimDuration>,
+    /// Time to keep running after SIGTERM or Ctrl-C
+    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = parse_duration)]
+    pub drain: SimDuration,
     /// Print one JSON document
     #[arg(long)]
     pub json: bool,
-    /// Where run folders go
-    #[arg(short, long, value_name = "DIR", default_value = "runs")]
+    /// Directory of the run directories
+    #[arg(long = "runs", value_name = "DIR", default_value = "runs")]
     pub out: PathBuf,
     /// Succeed if there is nothing to run
     #[arg(long)]
     pub allow_empty: bool,
 }
 
-/// A single run that takes longer says so, in seconds: nothing else is seen of it until its end.
-const LONG_S: u64 = 3;
+/// Duration, in seconds, above which a note announces the length of a run.
+const LONG_RUN_SECONDS: u64 = 3;
 
 /// Runs scenarios on real sockets.
-pub fn run(out: Out, registry: &Registry, args: &RunArgs) -> Exit {
+pub fn run(out: Console, registry: &Registry, args: &UdpRunArgs) -> Exit {
     let (sources, planned) = match plan::plan(out, registry, &args.files, &args.overriding) {
         Ok(planned) => planned,
         Err(exit) => return exit,
     };
-    let left_out = !planned.is_empty();
+    let has_scenarios = !planned.is_empty();
     let mut chosen = Vec::new();
     for planned in planned {
         let nodes = planned.scenario.nodes;
         if args.processes && nodes > NODES_MAX {
             out.note(format_args!(
-                "note: {} has {nodes} nodes and is left out: --processes starts at most {} processes",
+                "note: {} has {nodes} nodes and is skipped: --processes starts at most {} processes",
                 planned.scenario.name,
                 NODES_MAX
             ));
             continue;
         }
         let simulated = simulate(&planned.scenario);
-        let takes = Span::from_nanos(simulated.metrics.virtual_time_ns);
-        if args.longest.is_none_or(|longest| takes <= longest) {
+        let duration = SimDuration::from_nanos(simulated.metrics.virtual_time_ns);
+        if args.longest.is_none_or(|longest| duration <= longest) {
             chosen.push((planned, simulated));
         } else {
             out.note(format_args!(
-                "note: {} takes {takes} and is left out (--longest)",
-                planned.scenario.name
+                "note: {} takes {} and is skipped (--longest)",
+                planned.scenario.name,
+                duration.rounded()
             ));
         }
     }
     if chosen.is_empty() {
-        let nothing = if left_out {
-            "nothing to run: all was left out".to_owned()
+        let nothing = if has_scenarios {
+            "nothing to run: all scenarios were skipped".to_owned()
         } else {
-            format!("nothing to run: {}", files::none_in(&args.files))
+            format!(
+                "nothing to run: {}",
+                files::no_scenarios_message(&args.files)
+            )
         };
-        out.complain(format_args!(
-            "{nothing} (--allow-empty makes that a success)"
+        out.eprintln(format_args!(
+            "{nothing} (use --allow-empty to treat this as success)"
         ));
         return if args.allow_empty {
-            Exit::Held
+            Exit::Success
         } else {
-            Exit::Nothing
+            Exit::NothingToRun
         };
     }
-    // Later there may be another file in the place of this program's.
-    build(out);
+    // Hash the executable now, because it may be replaced during the runs.
+    build_id(out);
     let signals = Signals::listen();
-    let mut worst = Exit::Held;
+    let mut worst = Exit::Success;
     let mut documents = Vec::new();
-    let mut counts = screen::Counts::default();
+    let mut counts = run_report::VerdictCounts::default();
     let names = chosen
         .iter()
         .map(|(planned, _)| planned.scenario.name.chars().count());
-    let many = names.max().filter(|_| chosen.len() > 1);
+    let name_width = names.max().filter(|_| chosen.len() > 1);
     let mut progress = Progress::new(chosen.len(), args.json || out.is_quiet());
     for (planned, simulated) in &chosen {
-        progress.now(&planned.scenario.name);
-        let takes = simulated.metrics.virtual_time_ns / 1_000_000_000;
-        if takes >= LONG_S && many.is_none() {
-            out.note(format_args!("this run takes some {takes} s"));
+        progress.set_message(&planned.scenario.name);
+        let duration = simulated.metrics.virtual_time_ns / 1_000_000_000;
+        if duration >= LONG_RUN_SECONDS && name_width.is_none() {
+            out.note(format_args!("this run takes about {duration} s"));
         }
         let mut shown = String::new();
         let real = RunCommand {
@@ -134,11 +138,11 @@ pub fn run(out: Out, registry: &Registry, args: &RunArgs) -> Exit {
             args,
             sources: &sources,
             signals: &signals,
-            many,
+            name_width,
         };
         match real.run(planned, simulated) {
             Ok((verdict, text, document)) => {
-                if counts.line_above() && verdict != Verdict::Pass {
+                if counts.last_was_one_line() && verdict != Verdict::Pass {
                     shown.push('\n');
                 }
                 shown.push_str(&text);
@@ -147,21 +151,21 @@ pub fn run(out: Out, registry: &Registry, args: &RunArgs) -> Exit {
                 documents.push(document);
             }
             Err(failure) => {
-                progress.around(|| {
-                    out.complain(format_args!("error: {}: {failure}", planned.scenario.name));
+                progress.suspend(|| {
+                    out.eprintln(format_args!("error: {}: {failure}", planned.scenario.name));
                 });
-                let usage = matches!(&failure, Failure::Io(error) if error.kind() == io::ErrorKind::InvalidInput);
-                worst = worst.worst(if usage { Exit::Usage } else { Exit::Io });
+                let usage_error = matches!(&failure, LoopError::Io(error) if error.kind() == io::ErrorKind::InvalidInput);
+                worst = worst.worst(if usage_error { Exit::Usage } else { Exit::Io });
             }
         }
-        progress.around(|| {
+        progress.suspend(|| {
             if !args.json {
-                out.answer(shown);
+                out.print(shown);
             }
         });
-        progress.done();
-        if let Some(exit) = signals.asked() {
-            out.complain("interrupted: this run was ended, and no further one begun");
+        progress.increment();
+        if let Some(exit) = signals.requested_exit() {
+            out.eprintln("interrupted: this run was stopped, and the rest were skipped");
             worst = exit;
             break;
         }
@@ -169,58 +173,58 @@ pub fn run(out: Out, registry: &Registry, args: &RunArgs) -> Exit {
     progress.finish();
     if args.json {
         let text = serde_json::to_string_pretty(&json::document(documents)).unwrap_or_default();
-        out.answer(format_args!("{text}\n"));
-    } else if many.is_some() {
-        out.answer(counts.line(out));
+        out.print(format_args!("{text}\n"));
+    } else if name_width.is_some() {
+        out.print(counts.summary_line(out));
     }
     worst
 }
 
-/// What every run of a command has in common.
+/// The context that all runs of a command share.
 struct RunCommand<'a> {
-    out: Out,
-    args: &'a RunArgs,
+    out: Console,
+    args: &'a UdpRunArgs,
     sources: &'a Sources,
     signals: &'a Signals,
-    many: Option<usize>,
+    name_width: Option<usize>,
 }
 
 impl RunCommand<'_> {
-    /// One run: its verdict, what is printed, and the same as JSON.
+    /// Executes one run, and returns its verdict, report and JSON document.
     fn run(
         &self,
-        planned: &Planned,
+        planned: &PlannedRun,
         simulated: &Run,
-    ) -> Result<(Verdict, String, serde_json::Value), Failure> {
+    ) -> Result<(Verdict, String, serde_json::Value), LoopError> {
         let RunCommand {
             out,
             args,
             sources,
             signals,
-            many,
+            name_width,
         } = *self;
         let scenario = &planned.scenario;
         if args.processes && planned.file == "-" {
             let text = "--processes needs a file: standard input cannot be read by every node";
-            return Err(usage(text.to_owned()));
+            return Err(usage_error(text.to_owned()));
         }
-        let (id, folder) = fresh_folder(&args.out, &scenario.name)?;
+        let (id, dir) = create_run_directory(&args.out, &scenario.name)?;
         let addresses = addresses(args.bind, args.port, scenario.nodes);
         let addresses = addresses.map_err(|error| match error.kind() {
-            io::ErrorKind::InvalidInput => usage(format!("--port {error}")),
-            _ => Failure::Io(error),
+            io::ErrorKind::InvalidInput => usage_error(format!("--port {error}")),
+            _ => LoopError::Io(error),
         })?;
-        let site = format!(
+        let deployment = format!(
             "{} nodes on {}, {}; {}",
             scenario.nodes,
             args.bind,
             if args.processes {
-                "a process each"
+                "one process per node"
             } else {
                 "one process"
             },
             if args.own_network {
-                "messages fare as on the real network, nodes fail as the scenario says"
+                "only node faults are injected"
             } else {
                 "the scenario's network and faults are applied at the sockets, on top of the real network"
             }
@@ -228,37 +232,37 @@ impl RunCommand<'_> {
         let real = RealRun {
             scenario,
             file: &planned.file,
-            folder: &folder,
-            group: group_of(scenario, args.bind),
+            directory: &dir,
+            group: multicast_group(scenario, args.bind),
             addresses,
             own_network: args.own_network,
             drain: args.drain,
             stop: &signals.stop,
         };
-        let words = plan::words(planned, &args.overriding);
+        let words = plan::arguments(planned, &args.overriding);
         let started = Instant::now();
-        let came = if args.processes {
-            real.in_processes(&|| command(&words, &folder))?
+        let result = if args.processes {
+            real.in_processes(&|| child_command(&words, &dir))?
         } else {
             real.in_one_process()?
         };
         let wall = u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX);
-        let mut run = conclude(
+        let mut run = evaluate_outcome(
             scenario,
-            came.outcome,
-            came.panicked,
+            result.outcome,
+            result.panicked,
             simulated.metrics.steps,
         );
-        if signals.asked().is_some() && run.verdict == Verdict::Pass {
+        if signals.requested_exit().is_some() && run.verdict == Verdict::Pass {
             run.verdict = Verdict::Inconclusive;
         }
-        let mut again = format!("{} udp run {}", plan::program(), plan::command(&words));
+        let mut reproduce = format!("{} udp run {}", plan::program(), plan::shell_join(&words));
         for (flag, given) in [
             (" --processes", args.processes),
             (" --own-network", args.own_network),
         ] {
             if given {
-                again.push_str(flag);
+                reproduce.push_str(flag);
             }
         }
         let finished = FinishedRun {
@@ -266,36 +270,38 @@ impl RunCommand<'_> {
             scenario,
             run: &run,
             simulated,
-            counts: &came.counts,
-            site: &site,
-            apart: args.processes,
-            again: &again,
+            counts: &result.counts,
+            deployment: &deployment,
+            separate_processes: args.processes,
+            reproduce_command: &reproduce,
             id: &id,
             root: &args.out,
         };
-        let document = finished.document();
+        let document = finished.to_json();
         finished.save(out, &document, wall)?;
-        let mut text = finished.screen(out, many);
-        if many.is_none() {
-            let (flag, program) = (screen::folder_flag(&args.out), crate::plan::program());
+        let mut text = finished.render(out, name_width);
+        if name_width.is_none() {
+            let (flag, program) = (run_report::runs_flag(&args.out), crate::plan::program());
             text.push_str(&format!(
-                "saved  {}\nlook   {program} trace latest{flag}      check  {program} replay latest{flag}\n",
-                folder.display()
+                "view       {program} trace latest{flag}\n\
+                 replay     {program} replay latest{flag}\n\
+                 saved      {}\n",
+                dir.display()
             ));
         }
         Ok((run.verdict, text, document))
     }
 }
 
-/// The command that starts one node of a run; `words` choose its scenario.
-fn command(words: &[String], folder: &Path) -> io::Result<Command> {
+/// Returns the command that starts one node. `arguments` select its scenario.
+fn child_command(arguments: &[String], dir: &Path) -> io::Result<Command> {
     let mut command = Command::new(env::current_exe()?);
-    command.args(["udp", "child"]).args(words);
-    command.arg("--out").arg(folder);
+    command.args(["udp", "child"]).args(arguments);
+    command.arg("--output").arg(dir);
     Ok(command)
 }
 
-/// What is asked for cannot be done.
-fn usage(text: String) -> Failure {
+/// Reports a usage error.
+fn usage_error(text: String) -> LoopError {
     io::Error::new(io::ErrorKind::InvalidInput, text).into()
 }

@@ -1,25 +1,25 @@
-//! A reliable multicast: whoever receives a message for the first time passes it on to everybody.
+//! Eager reliable broadcast: a node that receives a message for the first time relays it to all other nodes.
 
 use std::collections::BTreeSet;
 
 use stormglass::prelude::*;
-use stormglass::protocols::multicast::{Cast, Deliver, Multicast, Reliable};
+use stormglass::protocols::multicast::{Broadcast, Deliver, Multicast, Reliable};
 
-/// The protocols of this crate, beside those that come with Stormglass.
+/// Returns a registry with this crate's protocol and the built-in protocols.
 pub fn registry() -> Registry {
     Registry::new()
         .with::<Protocol0>()
         .and(stormglass::shipped())
 }
 
-/// One process.
+/// The state of one node.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Process {
     relays: bool,
     delivered: BTreeSet<Message>,
 }
 
-/// What the processes send each other.
+/// The message that nodes send to each other.
 #[payload]
 pub struct Message {
     origin: NodeId,
@@ -35,7 +35,7 @@ impl Protocol for Process {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         let message = match event {
             Event::Boot(_) => return,
-            Event::Request(Cast(text)) => Message {
+            Event::Request(Broadcast(text)) => Message {
                 origin: fx.me(),
                 text,
             },
@@ -55,17 +55,17 @@ impl Protocol for Process {
     }
 }
 
-/// What a scenario says of it: `Protocol0(relay: false)`.
+/// The protocol's settings in a scenario, as in `Protocol0(relay: false)`.
 #[derive(Clone, Debug)]
 pub struct Protocol0 {
     relay: bool,
 }
 
-impl Recipe for Protocol0 {
-    const ABOUT: About = About {
+impl ProtocolSpec for Protocol0 {
+    const ABOUT: ProtocolInfo = ProtocolInfo {
         name: "Protocol0",
-        what: "pass on what is new",
-        messages: Messages::About("n*(n-1)"),
+        description: "Reliable broadcast by relaying each new message",
+        messages: MessageComplexity::Approximate("n*(n-1)"),
         source: "",
         layers: &["Process"],
     };
@@ -75,7 +75,7 @@ impl Recipe for Protocol0 {
 
     fn read(args: &mut Fields<'_>) -> Self {
         Protocol0 {
-            relay: args.field("relay", flag().or(true), "pass on what others have sent"),
+            relay: args.field("relay", flag().or(true), "Relay messages from other nodes"),
         }
     }
 

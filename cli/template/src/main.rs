@@ -1,4 +1,4 @@
-//! The `stormglass` command, with the protocols of this crate.
+//! The `stormglass` command, extended with this crate's protocols.
 
 fn main() {
     stormglass::main(&crate0::registry())

@@ -1,4 +1,4 @@
-//! Every scenario passes, and its trace is the one that was accepted: `cargo insta review` shows what has changed.
+//! Checks that every scenario passes and that its trace matches the snapshot. Review changes with `cargo insta review`.
 
 use stormglass::testing::runs;
 

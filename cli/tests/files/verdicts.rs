@@ -1,4 +1,4 @@
-//! Inputs on which a careless reader or report would give the wrong verdict.
+//! Regression tests for inputs on which a parser or report could easily give the wrong verdict.
 
 use std::fs;
 use std::path::Path;
@@ -32,7 +32,7 @@ fn expect(directory: &TempDir, command: &str, code: i32, fragment: &str) -> Stri
 }
 
 #[test]
-fn histories_are_read_as_they_were_meant() {
+fn histories_are_parsed_correctly() {
     let directory = inputs();
     for (arguments, code, fragment) in [
         ("nemesis-without-time.edn", 1, "read → nil"),
@@ -52,7 +52,12 @@ fn histories_are_read_as_they_were_meant() {
             "--memory",
         ),
     ] {
-        expect(&directory, &format!("judge {arguments}"), code, fragment);
+        expect(
+            &directory,
+            &format!("check-history {arguments}"),
+            code,
+            fragment,
+        );
     }
 }
 
@@ -232,7 +237,46 @@ fn a_failure_keeps_the_sampled_settings_that_it_needs() {
     expect(&directory, &pinned, 0, "no settings to vary");
     let varied = format!("{search} --vary-settings");
     expect(&directory, &varied, 1, r#"RicartAgrawala(stay: "50ms")"#);
-    expect(&directory, &varied, 1, "still fails");
+    expect(&directory, search, 1, "still fails");
+}
+
+#[test]
+fn a_search_samples_no_more_faulty_nodes_than_may_fail() {
+    let directory = TempDir::new().expect("a directory");
+    let scenario = r#"Scenario(name: "s", nodes: 3, protocol: LeaseManager(manager: 1),
+        workload: [(at: "0s", node: 0, do: Acquire)], expect: ["always mutual_exclusion"])"#;
+    fs::write(directory.path().join("s.ron"), scenario).expect("a file");
+    expect(
+        &directory,
+        "check s.ron --chaos --seeds 100 --max-inconclusive 99",
+        0,
+        "PASS",
+    );
+}
+
+#[test]
+fn explain_finds_common_terms() {
+    let directory = TempDir::new().expect("a directory");
+    for (term, fragment) in [
+        ("consensus", "Paxos"),
+        ("broadcast", "EagerMulticast"),
+        ("kafka", "PartitionedLog"),
+        ("RabbitMQ", "Queue"),
+        ("timeout", "timeout"),
+        ("raft", "Raft"),
+        ("partition", "Partition"),
+        ("crash", "Crash"),
+        ("byzantine", "Pbft"),
+        ("gossip", "PushGossip"),
+        ("leader", "single_leader"),
+        ("mutex", "RicartAgrawala"),
+        ("quorum", "QuorumRegister"),
+        ("retry", "retry"),
+        ("fuzz", "chaos"),
+    ] {
+        expect(&directory, &format!("explain {term}"), 0, fragment);
+    }
+    expect(&directory, "explain xylophone", 2, "nothing matches");
 }
 
 #[test]
@@ -257,7 +301,12 @@ fn values_are_compared_exactly_or_rejected() {
              {{:process 0 :type :ok :f :read :value {read}}}"
         );
         fs::write(directory.path().join("h.edn"), history).expect("a file");
-        expect(&directory, "judge h.edn --pairs value", code, fragment);
+        expect(
+            &directory,
+            "check-history h.edn --pairs value",
+            code,
+            fragment,
+        );
     }
 }
 

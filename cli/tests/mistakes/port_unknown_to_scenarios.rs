@@ -23,8 +23,8 @@ impl Protocol for Process {
 #[derive(Clone, Debug)]
 struct Dispenser;
 
-impl Recipe for Dispenser {
-    const ABOUT: About = About { name: "Dispenser", what: "", messages: Messages::About(""), source: "", layers: &[] };
+impl ProtocolSpec for Dispenser {
+    const ABOUT: About = About { name: "Dispenser", what: "", messages: Messages::Approximate(""), source: "", layers: &[] };
     type Port = Tickets;
     type Message = Text;
     type Links = Perfect;

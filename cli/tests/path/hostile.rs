@@ -20,26 +20,26 @@ use rand_chacha::ChaCha8Rng;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::{SimTime, Span};
+use sim_core::kernel::time::{SimDuration, SimTime};
 use tempfile::TempDir;
-use udp::keys::Secret;
+use udp::keys::SecretKey;
 use udp::peers::Peers;
-use udp::wire::{Bounds, Cluster, DATAGRAM_MAX, Message, Opener, Packer, To};
+use udp::wire::{Bounds, Cluster, DATAGRAM_MAX, Decoder, Encoder, Message, Recipients};
 
-/// Hostile datagrams while good ones travel, and to nodes that have nothing else to do.
+/// Numbers of hostile datagrams to send during legitimate traffic and to idle nodes.
 const BUSY: u64 = 60_000;
 const IDLE: u64 = 40_000;
-/// Hostile datagrams between two looks at the good ones.
+/// Number of hostile datagrams between two polls for legitimate traffic.
 const BURST: u64 = 32;
-/// What an attacker keeps of what he has seen.
+/// Maximum number of captured datagrams that the attacker keeps.
 const SEEN_MAX: usize = 4_096;
-/// The longest payload of a UDP datagram over IPv4.
+/// The maximum payload of a UDP datagram over IPv4.
 const LONGEST: usize = 65_507;
-/// Nothing here takes so long; it only ends a test that hangs.
-const PATIENCE: Duration = Duration::from_secs(100);
+/// Timeout that only a hung test reaches.
+const TIMEOUT: Duration = Duration::from_secs(100);
 const CLUSTER: &str = "besieged";
 
-/// A node in a process of its own; it ends with the test.
+/// A node in a separate process, which is killed when the test ends.
 struct Node {
     child: Child,
     folder: PathBuf,
@@ -48,7 +48,8 @@ struct Node {
 
 impl Node {
     fn start(id: usize, peers: &Path, folder: &Path) -> Node {
-        let said = fs::File::create(folder.with_extension("said")).expect("a file");
+        let said =
+            fs::File::create(folder.with_extension("said")).expect("the log file can be created");
         let child = stormglass()
             .args(["udp", "node", "--fresh", "--drain", "10s", "--id"])
             .arg(id.to_string())
@@ -57,11 +58,11 @@ impl Node {
             .arg("--key")
             .arg(peers.with_file_name(format!("keys/node-{id}.key")))
             .args(link(LINKS[2]))
-            // Nodes that run apart do not know when all is quiet: they are asked to end.
+            // Nodes in separate processes cannot detect quiescence, so the test stops them.
             .args(["--set", "stop.when=Never", "-o"])
             .arg(folder)
             .arg(scenario())
-            .stdout(said.try_clone().expect("a file"))
+            .stdout(said.try_clone().expect("the file handle can be cloned"))
             .stderr(said)
             .spawn()
             .expect("the command can be run");
@@ -72,7 +73,7 @@ impl Node {
         }
     }
 
-    /// The newest line of its figures.
+    /// Returns the node's latest metrics line.
     fn figures(&self) -> Option<Value> {
         let path = self.folder.join(format!("{}.metrics.jsonl", self.name));
         let text = fs::read_to_string(path).ok()?;
@@ -80,10 +81,10 @@ impl Node {
         serde_json::from_str(whole.lines().last()?).ok()
     }
 
-    /// Bytes of memory that it has in use.
+    /// Returns the node's resident memory in bytes.
     fn resident(&self) -> u64 {
         let path = format!("/proc/{}/statm", self.child.id());
-        let text = fs::read_to_string(path).expect("the node lives");
+        let text = fs::read_to_string(path).expect("the node is running");
         let pages = text.split(' ').nth(1).and_then(|pages| pages.parse().ok());
         pages.unwrap_or(0_u64) * rustix::param::page_size() as u64
     }
@@ -94,8 +95,8 @@ impl Node {
 
     fn end(&mut self) -> ExitStatus {
         let pid = Pid::from_child(&self.child);
-        kill_process(pid, Signal::TERM).expect("the node lives");
-        self.child.wait().expect("it can be waited for")
+        kill_process(pid, Signal::TERM).expect("the node is running");
+        self.child.wait().expect("waiting for the node succeeds")
     }
 
     fn said(&self) -> String {
@@ -110,35 +111,35 @@ impl Drop for Node {
     }
 }
 
-/// So many bytes that mean nothing.
+/// Returns `length` random bytes.
 fn noise(random: &mut ChaCha8Rng, length: usize) -> Vec<u8> {
     let mut bytes = vec![0; length];
     random.fill_bytes(&mut bytes);
     bytes
 }
 
-/// What is sent to one node.
+/// The traffic sent to one node.
 #[derive(Default)]
 struct Sent {
     datagrams: u64,
     bytes: u64,
 }
 
-/// Whoever sits between the nodes: he passes on all that they say to each other, and adds what he likes.
+/// An on-path attacker that forwards all traffic between the nodes and injects its own datagrams.
 struct Attacker {
-    /// `path[i]` is where node i believes that the other one is.
+    /// `path[i]` is the socket that node i uses as its peer's address.
     path: [UdpSocket; 2],
     nodes: [SocketAddr; 2],
-    /// Hostile datagrams come from here.
+    /// The socket that sends hostile datagrams.
     own: UdpSocket,
     random: ChaCha8Rng,
     /// The datagram keys of each node.
     members: [Cluster; 2],
-    /// Good datagrams, and who sent them.
+    /// Captured legitimate datagrams and their senders.
     seen: Vec<(usize, Vec<u8>)>,
     passed: u64,
     passed_bytes: u64,
-    /// To each node, hostile ones and good ones.
+    /// Hostile and legitimate traffic sent to each node.
     sent: [Sent; 2],
     hostile: BTreeMap<&'static str, u64>,
     hostile_bytes: u64,
@@ -147,19 +148,22 @@ struct Attacker {
 }
 
 impl Attacker {
-    /// Takes the two places on the path.
+    /// Binds the two on-path sockets.
     fn new(members: [Cluster; 2]) -> (Attacker, [UdpSocket; 2]) {
-        // On an address that no other test uses: these ports are free for a moment before the nodes take them.
-        let socket = || UdpSocket::bind("127.77.0.1:0").expect("a socket");
+        // Use an address that no other test uses, because these ports are briefly free before the nodes bind them.
+        let socket = || UdpSocket::bind("127.77.0.1:0").expect("the socket can be bound");
         let held = [socket(), socket()];
-        let nodes = [0, 1].map(|node: usize| held[node].local_addr().expect("it is bound"));
+        let nodes = [0, 1].map(|node: usize| held[node].local_addr().expect("the socket is bound"));
         let path = [socket(), socket()];
         let own = socket();
         for socket in &path {
-            socket.set_nonblocking(true).expect("a socket");
+            socket
+                .set_nonblocking(true)
+                .expect("the socket can be made non-blocking");
         }
         let moment = Some(Duration::from_millis(1));
-        own.set_read_timeout(moment).expect("a socket");
+        own.set_read_timeout(moment)
+            .expect("the timeout can be set");
         let attacker = Attacker {
             path,
             nodes,
@@ -183,16 +187,16 @@ impl Attacker {
             if node == of {
                 self.nodes[node]
             } else {
-                self.path[of].local_addr().expect("it is bound")
+                self.path[of].local_addr().expect("the socket is bound")
             }
         };
-        // As `keygen` made it, with the places on the path.
+        // Replace the addresses from `keygen` with the on-path addresses.
         keys.replace("127.0.0.1:41000", &at(0).to_string())
             .replace("127.0.0.1:41001", &at(1).to_string())
     }
 
-    /// Passes on what has come. Gives how many datagrams that were.
-    fn pass_on(&mut self) -> u64 {
+    /// Forwards the received datagrams and returns their number.
+    fn forward(&mut self) -> u64 {
         let before = self.passed;
         for from in [0, 1] {
             for _ in 0..BURST {
@@ -203,7 +207,10 @@ impl Attacker {
                         break;
                     }
                 };
-                assert_eq!(source, self.nodes[from], "only nodes speak here");
+                assert_eq!(
+                    source, self.nodes[from],
+                    "only the node sends to this socket"
+                );
                 let datagram = self.buffer[..length].to_vec();
                 self.passed += 1;
                 self.passed_bytes += length as u64;
@@ -220,13 +227,16 @@ impl Attacker {
         self.passed - before
     }
 
-    /// Waits a moment, and hears that nobody speaks to an attacker.
+    /// Waits briefly and checks that no node sends to the attacker.
     fn pause(&mut self) {
         let heard = self.own.recv_from(&mut self.buffer);
-        assert!(heard.is_err(), "an attacker is answered: {heard:?}");
+        assert!(
+            heard.is_err(),
+            "a node responded to the attacker: {heard:?}"
+        );
     }
 
-    /// A burst of hostile datagrams, and a moment now and then, so that the nodes can follow.
+    /// Sends a burst of hostile datagrams, pausing occasionally so that the nodes can keep up.
     fn burst(&mut self, sealed: bool) {
         for _ in 0..BURST {
             self.attack(sealed);
@@ -236,7 +246,8 @@ impl Attacker {
         }
     }
 
-    /// One hostile datagram. `sealed`: some of them bear the seal of the cluster.
+    /// Sends one hostile datagram. If `with_valid_tags` is set, some datagrams have a valid transport authentication
+    /// tag.
     fn attack(&mut self, sealed: bool) {
         self.number += 1;
         let (kind, target, datagram) = self.hostile_one(sealed);
@@ -253,14 +264,14 @@ impl Attacker {
             0 => (0, noise(random, 64)),
             some => self.seen[random.random_range(0..some)].clone(),
         };
-        let round = usize::try_from(number / 10 % 1_501).expect("it is small");
+        let round = usize::try_from(number / 10 % 1_501).expect("the value fits in a usize");
         match number % if sealed { 10 } else { 5 } {
             0 => {
                 let length = random.random_range(0..1_501);
                 ("random", victim, noise(random, length))
             }
             1 => {
-                // Every length, with a header that looks good.
+                // Every length, with a valid-looking header.
                 let mut bytes = noise(random, round);
                 let header = [0x6D, 1, 0, 0];
                 let known = round.min(4);
@@ -302,26 +313,28 @@ impl Attacker {
                 )
             }
             8 => {
-                // Good seal, frames of noise.
+                // A valid tag with random frames.
                 let member = &self.members[1 - victim];
                 let mut bytes = [[0x6D, 1], member.signer()].concat();
                 bytes.extend(noise(random, 1 + round % 1_100));
-                let to = NodeId(u32::try_from(victim).expect("it is small"));
-                bytes.extend(member.tag(&bytes, to).expect("it is a peer"));
+                let to = NodeId(u32::try_from(victim).expect("the node index fits in a u32"));
+                bytes.extend(member.tag(&bytes, to).expect("the victim is a peer"));
                 ("sealed noise", victim, bytes)
             }
             _ => {
-                // The first part of a message that never ends, from anybody.
+                // The first fragment of a message that is never completed, from an arbitrary sender.
                 let pick = random.next_u64();
                 let message = Message {
-                    from: NodeId(u32::try_from(pick % 10_000).expect("it is small")),
-                    to: To::One(NodeId(u32::try_from(victim).expect("it is small"))),
+                    from: NodeId(u32::try_from(pick % 10_000).expect("the value fits in a u32")),
+                    to: Recipients::One(NodeId(
+                        u32::try_from(victim).expect("the node index fits in a u32"),
+                    )),
                     incarnation: 0,
                     number: pick,
                     event: pick,
                     depth: 0,
                     sent: SimTime::ZERO,
-                    delay: Span::ZERO,
+                    delay: SimDuration::ZERO,
                     body: noise(random, 2_000),
                 };
                 let first = packed(&self.members[1 - victim], vec![message], random);
@@ -331,19 +344,19 @@ impl Attacker {
     }
 }
 
-/// The messages of a good datagram.
+/// Decodes the messages in a legitimate datagram.
 fn opened(receiver: &Cluster, datagram: &[u8]) -> Vec<Message> {
-    let mut opener = Opener::new(receiver, &Bounds::STANDARD);
+    let mut opener = Decoder::new(receiver, &Bounds::STANDARD);
     let mut messages = Vec::new();
-    let _ = opener.open(datagram, SimTime::ZERO, |message| {
+    let _ = opener.decode(datagram, SimTime::ZERO, |message| {
         messages.push(message.clone())
     });
     messages
 }
 
-/// The first datagram of these messages, in the name of a cluster.
+/// Encodes the messages with the cluster's keys and returns the first datagram.
 fn packed(cluster: &Cluster, messages: Vec<Message>, random: &mut ChaCha8Rng) -> Vec<u8> {
-    let mut packer = Packer::new(cluster, &Bounds::STANDARD);
+    let mut packer = Encoder::new(cluster, &Bounds::STANDARD);
     let mut first = None;
     let mut keep = |bytes: &[u8]| {
         first.get_or_insert_with(|| bytes.to_vec());
@@ -355,21 +368,21 @@ fn packed(cluster: &Cluster, messages: Vec<Message>, random: &mut ChaCha8Rng) ->
     first.unwrap_or_else(|| noise(random, 64))
 }
 
-/// Something in a message is not as it was sent.
+/// Tampers with one part of a message.
 fn forge(message: &mut Message, random: &mut ChaCha8Rng) {
     match random.random_range(0..8) {
         0 => message.from = NodeId(2 + message.from.0),
         1 => message.from = NodeId(u32::MAX),
-        // In the name of its receiver.
+        // Use the receiver as the sender.
         2 => {
-            if let To::One(to) = message.to {
+            if let Recipients::One(to) = message.to {
                 message.from = to;
             }
         }
-        3 => message.delay = Span::MAX,
+        3 => message.delay = SimDuration::MAX,
         4 => message.body = noise(random, message.body.len()),
         5 => message.body.clear(),
-        // What only looks like news: the message is old, what is around it is absurd.
+        // An old message with invalid metadata that makes it look new.
         6 => {
             (message.number, message.event, message.depth) = (u64::MAX, u64::MAX, u32::MAX);
             message.sent = SimTime::from_nanos(u64::MAX);
@@ -384,7 +397,7 @@ fn forge(message: &mut Message, random: &mut ChaCha8Rng) {
 }
 
 fn is_empty(error: &io::Error) -> bool {
-    // Timeouts, and what a node that is not there any more sends back.
+    // Timeouts, and errors caused by a node that has exited.
     use io::ErrorKind::{ConnectionRefused, Interrupted, TimedOut, WouldBlock};
     matches!(
         error.kind(),
@@ -399,7 +412,7 @@ fn send(socket: &UdpSocket, to: SocketAddr, datagram: &[u8], sent: &mut Sent) {
     }
 }
 
-/// Passes on until both nodes say so.
+/// Forwards traffic until the condition holds for both nodes.
 fn until(
     what: &str,
     attacker: &mut Attacker,
@@ -409,7 +422,7 @@ fn until(
     let begun = Instant::now();
     loop {
         for _ in 0..20 {
-            if attacker.pass_on() == 0 {
+            if attacker.forward() == 0 {
                 attacker.pause();
             }
         }
@@ -419,7 +432,7 @@ fn until(
             return;
         }
         assert!(
-            begun.elapsed() < PATIENCE && !nodes.iter_mut().any(Node::is_over),
+            begun.elapsed() < TIMEOUT && !nodes.iter_mut().any(Node::is_over),
             "{what}: {figures:?}\n{}\n{}",
             nodes[0].said(),
             nodes[1].said()
@@ -427,10 +440,10 @@ fn until(
     }
 }
 
-/// A hundred thousand hostile datagrams while ten thousand messages travel each way, and after them.
+/// Sends 100,000 hostile datagrams during and after an exchange of 10,000 messages in each direction.
 #[test]
-fn nothing_that_an_attacker_sends_is_delivered_answered_or_kept() {
-    let folder = TempDir::new().expect("a folder");
+fn hostile_datagrams_cause_no_delivery_response_or_memory_growth() {
+    let folder = TempDir::new().expect("a temporary directory can be created");
     let keys = folder.path().join("keys");
     let made = stormglass()
         .args(["keygen", "-n", "2", "--cluster", CLUSTER])
@@ -440,71 +453,78 @@ fn nothing_that_an_attacker_sends_is_delivered_answered_or_kept() {
     assert!(made.status.success(), "{made:?}");
     let secret = |id: usize| folder.path().join(format!("keys/node-{id}.key"));
     let list = keys.join("peers.ron");
-    let keys = fs::read_to_string(&list).expect("it was made");
-    let public = Peers::read(&list).expect("it was made").keys();
+    let keys = fs::read_to_string(&list).expect("keygen wrote the peer list");
+    let public = Peers::read(&list).expect("the peer list is valid").keys();
     let members = [0, 1].map(|id: u32| {
-        let secret = Secret::read(&secret(id as usize)).expect("it was made");
-        let ring = secret.ring(CLUSTER, NodeId(id), public.as_deref().expect("keys"));
+        let secret = SecretKey::read(&secret(id as usize)).expect("keygen wrote the secret key");
+        let ring = secret.derive_keyring(CLUSTER, NodeId(id), public.as_deref().expect("keys"));
         Cluster::new(CLUSTER).with_keys(ring.expect("the keys match"))
     });
     let (mut attacker, held) = Attacker::new(members);
     let start = |id: usize| {
         let peers = folder.path().join(format!("peers-{id}.ron"));
-        fs::write(&peers, attacker.peers(id, &keys)).expect("a file");
+        fs::write(&peers, attacker.peers(id, &keys)).expect("the peer list can be written");
         Node::start(id, &peers, &folder.path().join(format!("n{id}")))
     };
     drop(held);
     let mut nodes = [start(0), start(1)];
 
-    // What is sent to a node that does not listen yet is counted nowhere.
+    // Datagrams sent before a node is listening are not counted.
     let begun = Instant::now();
     while nodes
         .iter()
         .any(|node| !node.said().contains(" at 127.77.0.1:"))
     {
-        assert!(begun.elapsed() < PATIENCE, "{}", nodes[0].said());
+        assert!(begun.elapsed() < TIMEOUT, "{}", nodes[0].said());
         attacker.pause();
     }
 
-    // While good ones travel. The first good ones are waited for, or there is nothing to mutate.
+    // Attack during legitimate traffic. Wait for the first legitimate datagrams so that there is something to mutate.
     while attacker.seen.len() < 8 {
-        attacker.pass_on();
-        assert!(begun.elapsed() < PATIENCE, "{}", nodes[0].said());
+        attacker.forward();
+        assert!(begun.elapsed() < TIMEOUT, "{}", nodes[0].said());
     }
     let mut with_news = 0;
     while attacker.number < BUSY {
-        with_news += u64::from(attacker.pass_on() > 0);
+        with_news += u64::from(attacker.forward() > 0);
         attacker.burst(true);
     }
     let took =
         |now: &Value| figure(now, "/counts/sockets/received") + figure(now, "/counts/kernel_drops");
-    until("all is delivered", &mut attacker, &mut nodes, |now, _| {
-        figure(now, "/indications") >= EACH_WAY
-    });
+    until(
+        "waiting for all deliveries",
+        &mut attacker,
+        &mut nodes,
+        |now, _| figure(now, "/indications") >= EACH_WAY,
+    );
     let so_far = |attacker: &Attacker| [0, 1].map(|node: usize| attacker.sent[node].datagrams);
     let wanted = so_far(&attacker);
-    until("all is read", &mut attacker, &mut nodes, |now, node| {
-        took(now) >= wanted[node]
-    });
+    until(
+        "waiting for the nodes to read all datagrams",
+        &mut attacker,
+        &mut nodes,
+        |now, node| took(now) >= wanted[node],
+    );
     let answered = attacker.passed_bytes;
 
-    // Replays to nodes that are at rest: what they answer goes to each other, and is no more than what came.
+    // Replay datagrams to idle nodes. Their responses go only to each other and are no larger than the replayed
+    // traffic.
     let (before, caused) = (attacker.passed_bytes, attacker.hostile_bytes);
     for _ in 0..100 {
         let (sender, datagram) = attacker
             .seen
             .choose(&mut attacker.random)
-            .expect("they speak")
+            .expect("legitimate datagrams were captured")
             .clone();
         attacker.hostile_bytes += datagram.len() as u64;
         *attacker.hostile.entry("replayed, at rest").or_default() += 1;
         let to = attacker.nodes[1 - sender];
         send(&attacker.own, to, &datagram, &mut attacker.sent[1 - sender]);
-        attacker.pass_on();
+        attacker.forward();
     }
     let wanted = so_far(&attacker);
     until(
-        "replays are read",
+        "waiting for the nodes to read the replayed datagrams",
         &mut attacker,
         &mut nodes,
         |now, node| took(now) >= wanted[node],
@@ -513,28 +533,34 @@ fn nothing_that_an_attacker_sends_is_delivered_answered_or_kept() {
         attacker.passed_bytes - before,
         attacker.hostile_bytes - caused,
     );
-    assert!(replies <= causes, "{replies} B answer {causes} B");
+    assert!(
+        replies <= causes,
+        "{causes} B of replayed datagrams caused {replies} B of responses"
+    );
 
-    // What has no seal is answered by nothing at all, and kept nowhere.
+    // Unauthenticated datagrams cause no response and use no memory.
     let memory = [0, 1].map(|node: usize| nodes[node].resident());
     let quiet = attacker.passed;
     let end = attacker.number + IDLE;
     while attacker.number < end {
         attacker.burst(false);
-        attacker.pass_on();
+        attacker.forward();
     }
     let wanted = so_far(&attacker);
     until(
-        "the rest is read",
+        "waiting for the nodes to read the unauthenticated datagrams",
         &mut attacker,
         &mut nodes,
         |now, node| took(now) >= wanted[node],
     );
-    assert_eq!(attacker.passed, quiet, "nobody has answered");
+    assert_eq!(
+        attacker.passed, quiet,
+        "a node responded to an unauthenticated datagram"
+    );
     let grown = [0, 1].map(|node: usize| nodes[node].resident().saturating_sub(memory[node]));
     assert!(
         grown.iter().all(|bytes| *bytes <= 2 << 20),
-        "{grown:?} bytes of memory"
+        "memory grew by {grown:?} bytes"
     );
 
     for node in &mut nodes {
@@ -542,16 +568,17 @@ fn nothing_that_an_attacker_sends_is_delivered_answered_or_kept() {
         assert_eq!(
             status.code(),
             Some(143),
-            "it was asked to end: {}",
+            "the node should exit because of SIGTERM: {}",
             node.said()
         );
     }
     let mut dropped = 0;
     for (node, sent) in nodes.iter().zip(&attacker.sent) {
-        let figures = node.figures().expect("it has said how it was");
+        let figures = node.figures().expect("the node wrote its metrics");
         let count = |path: &str| figure(&figures, &format!("/counts/{path}"));
         assert_eq!(figure(&figures, "/indications"), EACH_WAY);
-        // Every datagram is in one place, and every message. The rules between are asserted by the node itself.
+        // Every datagram and every message is counted exactly once. The node itself asserts the invariants between the
+        // counters.
         dropped += count("kernel_drops");
         assert_eq!(
             count("sockets/received") + count("kernel_drops"),
@@ -581,7 +608,7 @@ fn nothing_that_an_attacker_sends_is_delivered_answered_or_kept() {
         );
     }
     let collected = stormglass()
-        .args(["udp", "collect", "--json", "-o"])
+        .args(["udp", "collect", "--json", "--runs"])
         .arg(folder.path().join("runs"))
         .args([&nodes[0].folder, &nodes[1].folder])
         .args(["--peers".as_ref(), list.as_os_str()])
@@ -593,17 +620,17 @@ fn nothing_that_an_attacker_sends_is_delivered_answered_or_kept() {
     assert_exactly_once(&run, "besieged");
     assert!(run["marks"]["forged_refused"]["count"].as_u64() > Some(0));
     tell(&format!(
-        "{:?}; {} good datagrams; hostile ones met good ones in {with_news} of {} looks; \
-         {dropped} dropped by the kernel; {answered} B out before the rest; replays at rest: {replies} B answer {causes} B; \
-         memory grown by {grown:?} B",
+        "{:?}; {} legitimate datagrams; legitimate traffic in {with_news} of {} polls; {dropped} dropped by the \
+            kernel; {answered} B sent before going idle; {causes} B replayed to idle nodes caused {replies} B of \
+            responses; memory grew by {grown:?} B",
         attacker.hostile,
         attacker.passed,
         BUSY / BURST,
     ));
 }
 
-/// Figures for whoever runs it with --nocapture.
-#[expect(clippy::print_stderr, reason = "the harness keeps it")]
+/// Prints statistics, which are visible with `--nocapture`.
+#[expect(clippy::print_stderr, reason = "the test harness captures the output")]
 fn tell(text: &str) {
     eprintln!("{text}");
 }

@@ -1,4 +1,4 @@
-//! Links over a path that loses and doubles: real sockets, and the scenario's network in front of them, seeded.
+//! Tests links over real sockets, with seeded loss and duplication injected by the scenario's network model.
 
 use std::net::UdpSocket;
 
@@ -8,7 +8,7 @@ use crate::pair::{
 use serde_json::Value;
 use tempfile::TempDir;
 
-/// Losses and duplications of the grid.
+/// Loss and duplication rates of the parameter grid.
 const LOSSES: [f64; 4] = [0.0, 0.1, 0.3, 0.5];
 const DUPLICATIONS: [f64; 2] = [0.0, 0.1];
 
@@ -21,7 +21,7 @@ fn run(loss: f64, dup: f64, words: &[String], wanted: i32) -> Value {
         .arg("-p")
         .arg(format!("dup={dup}"))
         .args(words)
-        .arg("-o")
+        .arg("--runs")
         .arg(folder.path())
         .arg(scenario())
         .output()
@@ -35,11 +35,11 @@ fn run(loss: f64, dup: f64, words: &[String], wanted: i32) -> Value {
     first_run(&output)
 }
 
-/// The network did what the scenario says, and every copy that it let travel is accounted for.
+/// Asserts that loss and duplication match the scenario, and that every transmitted copy is accounted for.
 fn assert_path(run: &Value, loss: f64, dup: f64, what: &str) {
     let metric = |name: &str| figure(run, &format!("/metrics/{name}"));
     let (messages, lost, doubled) = (metric("messages"), metric("lost"), metric("duplicated"));
-    // The draws are seeded, so that these shares are nowhere near their bounds by chance.
+    // The draws are seeded, so these rates cannot exceed their bounds by chance.
     let share = lost as f64 / messages as f64;
     assert!(
         (share - loss).abs() < 0.02,
@@ -64,7 +64,7 @@ fn assert_path(run: &Value, loss: f64, dup: f64, what: &str) {
     assert_eq!(refused, 0, "{what}: what came was taken");
 }
 
-/// One cell of the grid.
+/// Tests one point of the grid.
 fn cell(loss: f64, dup: f64, link_of: (&str, Option<&str>), more: &[&str]) {
     let mut words = link(link_of);
     words.extend(more.iter().map(|word| (*word).to_owned()));
@@ -78,18 +78,18 @@ fn has_ipv6() -> bool {
     UdpSocket::bind("[::1]:0").is_ok()
 }
 
-/// The worst of the grid over every link, in one process and in two, over both versions of IP.
+/// Tests the worst grid point with every link, in one and two processes, over IPv4 and IPv6.
 #[test]
-fn ten_thousand_each_way_arrive_once_over_a_lossy_path() {
+fn links_deliver_exactly_once_over_a_lossy_path() {
     cell(0.5, 0.1, LINKS[0], &[]);
     cell(0.3, 0.1, LINKS[1], &["--processes"]);
     let bind = if has_ipv6() { "::1" } else { "127.0.0.1" };
     cell(0.1, 0.1, LINKS[2], &["--bind", bind]);
 }
 
-/// A control: the bare network fails the same test, so that the test can fail.
+/// Negative control: the raw network fails the same test.
 #[test]
-fn without_a_link_they_are_lost_and_doubled() {
+fn raw_network_loses_and_duplicates_messages() {
     let bare = ["--set".to_owned(), "links=Weaker(FairLoss)".to_owned()];
     let run = run(0.3, 0.1, &bare, 1);
     let verdict = |name: &str| {
@@ -103,10 +103,10 @@ fn without_a_link_they_are_lost_and_doubled() {
     assert!(figure(&run, "/metrics/deliveries") < 2 * EACH_WAY);
 }
 
-/// The whole grid over every link, by turns in one process and in two: minutes.
+/// Tests the whole grid with every link, alternating between one and two processes. Takes minutes.
 #[test]
 #[ignore = "minutes: cargo test --release -p stormglass --test path lossy_path -- --ignored"]
-fn the_whole_grid() {
+fn links_deliver_exactly_once_at_all_fault_rates() {
     let mut together = [&[][..], &["--processes"][..]].into_iter().cycle();
     for loss in LOSSES {
         for dup in DUPLICATIONS {

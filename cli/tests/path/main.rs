@@ -1,5 +1,5 @@
-//! Two nodes that exchange thousands of messages over a path that loses, doubles and delays them, or on which an attacker sits. These keep a
-//! processor busy: beside the tests of `udp`, which wait for real time to pass, they would make those late.
+//! Two nodes exchange thousands of messages over a path with loss, duplication, delay or an attacker. These tests are
+//! CPU-bound. They have their own binary because they would make the real-time tests in `udp` miss deadlines.
 
 #[cfg(target_os = "linux")] // binds 127.77.0.1 and reads /proc
 mod hostile;

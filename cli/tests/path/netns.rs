@@ -1,7 +1,7 @@
-//! Links over a path that really loses, doubles and delays: two network namespaces, a node in each.
+//! Tests links over a path with real loss, duplication and delay, between nodes in two network namespaces.
 //!
-//! It needs root, or a kernel that lets everybody make namespaces, and `ip`, `nft`, `python3` and `/dev/net/tun`. Where
-//! something is missing it says what was not checked, past the capture of the test harness.
+//! Requires root or unprivileged user namespaces, plus `ip`, `nft`, `python3` and `/dev/net/tun`. If a requirement is
+//! missing, the test prints a skip notice that bypasses output capture.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -15,30 +15,30 @@ use crate::pair::{
 use serde_json::Value;
 use tempfile::TempDir;
 
-/// What `path.sh` ends with if the path cannot be built.
+/// Exit code of `path.sh` if it cannot set up the path.
 const CANNOT: i32 = 77;
 
 /// A path between two namespaces.
 #[derive(Clone, Copy, Debug)]
-struct Bad {
+struct FaultyPath {
     /// `veth` or `tun`.
     kind: &'static str,
-    /// In percent.
+    /// Loss rate in percent.
     loss: u64,
     dup: u64,
 }
 
-/// Something went over a path, and was collected.
-struct Went {
+/// The collected results of a run over a path.
+struct PathResult {
     run: Value,
     code: Option<i32>,
-    /// What the path says it did.
+    /// The statistics that the path reported.
     path: String,
 }
 
-/// Namespaces of its own for a command: it is the first process in them, and all others end with it.
+/// Runs a command in new namespaces. The command is their init process, so all other processes exit with it.
 fn apart(command: &[&std::ffi::OsStr]) -> Option<Output> {
-    // Root first; then as a user who is root inside only.
+    // Try as root first, then in a user namespace.
     for flags in ["-nmpf", "-Urnmpf"] {
         let mut unshare = Command::new("unshare");
         unshare.args([flags, "--kill-child", "--mount-proc", "--"]);
@@ -52,14 +52,14 @@ fn apart(command: &[&std::ffi::OsStr]) -> Option<Output> {
     None
 }
 
-/// Past the harness, which keeps what a test that passes has printed.
+/// Prints a skip notice, bypassing the test harness's output capture.
 fn skip(what: &str, why: &str) {
     let mut line = String::new();
     let _ = writeln!(line, "\nNOT CHECKED: {what}\n        why: {why}");
     let _ = io::stderr().write_all(line.as_bytes());
 }
 
-/// Who is where, with keys of their own. Gives the file.
+/// Generates keys and a peers file. Returns the file's path.
 fn peers(folder: &Path) -> PathBuf {
     let keys = folder.join("keys");
     let made = stormglass()
@@ -77,8 +77,9 @@ fn peers(folder: &Path) -> PathBuf {
     file
 }
 
-/// Ten thousand messages each way over this path; `None`, and said so, where that is not possible.
-fn go(bad: Bad, words: &[String]) -> Option<Went> {
+/// Exchanges 10,000 messages in each direction over this path. Prints a notice and returns `None` if the path is
+/// unavailable.
+fn go(bad: FaultyPath, words: &[String]) -> Option<PathResult> {
     let folder = TempDir::new().expect("a folder");
     let at = folder.path();
     let peers = peers(at);
@@ -92,7 +93,7 @@ fn go(bad: Bad, words: &[String]) -> Option<Went> {
     command.extend([numbers[2].as_ref(), scenario.as_os_str()]);
     command.extend(["--peers".as_ref(), peers.as_os_str()]);
     command.extend(["--key".as_ref(), key.as_os_str()]);
-    // The path delays, or nobody does. Nodes that run apart do not know when all is quiet: they are asked to end.
+    // Only the path adds delay. Nodes in separate processes cannot detect quiescence, so the test stops them.
     for set in ["network.latency=Fixed(\"0s\")", "stop.when=Never"] {
         command.extend(["--set".as_ref(), set.as_ref()] as [&std::ffi::OsStr; 2]);
     }
@@ -125,19 +126,19 @@ fn go(bad: Bad, words: &[String]) -> Option<Went> {
         .arg(at.join("keys/node-0.key"))
         .arg("--key")
         .arg(at.join("keys/node-1.key"))
-        .arg("-o")
+        .arg("--runs")
         .arg(at.join("runs"))
         .args([at.join("n0"), at.join("n1")])
         .output()
         .expect("the command can be run");
-    Some(Went {
+    Some(PathResult {
         run: first_run(&collected),
         code: collected.status.code(),
         path: read("path"),
     })
 }
 
-/// The figures behind `word` in what a path says, added up.
+/// Returns the sum of the numbers that follow `word` in the path's statistics.
 fn did(path: &str, word: &str) -> u64 {
     let lines = path.lines().filter(|line| line.contains(word));
     let figures = lines.map(|line| {
@@ -148,8 +149,8 @@ fn did(path: &str, word: &str) -> u64 {
     figures.sum()
 }
 
-/// Each message once, over a path that did what it was there for.
-fn assert_once(bad: Bad, link_of: (&str, Option<&str>)) {
+/// Asserts that every message was delivered exactly once and that the path injected its faults.
+fn assert_once(bad: FaultyPath, link_of: (&str, Option<&str>)) {
     let Some(went) = go(bad, &link(link_of)) else {
         return;
     };
@@ -173,37 +174,37 @@ fn assert_once(bad: Bad, link_of: (&str, Option<&str>)) {
     );
 }
 
-const VETH: Bad = Bad {
+const VETH: FaultyPath = FaultyPath {
     kind: "veth",
     loss: 30,
     dup: 10,
 };
-const TUN: Bad = Bad {
+const TUN: FaultyPath = FaultyPath {
     kind: "tun",
     ..VETH
 };
 
-/// The kernel itself loses and doubles.
+/// The kernel drops and duplicates packets.
 #[test]
-fn ten_thousand_each_way_arrive_once_over_devices_that_lose_and_double() {
+fn links_deliver_exactly_once_over_lossy_devices() {
     assert_once(VETH, LINKS[2]);
 }
 
-/// A router loses, doubles, and lets copies overtake each other.
+/// A router drops, duplicates and reorders packets.
 #[test]
-fn ten_thousand_each_way_arrive_once_and_in_order_behind_a_router_that_delays() {
+fn links_deliver_exactly_once_in_order_through_a_reordering_router() {
     assert_once(TUN, LINKS[1]);
 }
 
-/// A control: the bare network fails the same test, so that the test can fail.
+/// Negative control: the raw network fails the same test.
 #[test]
-fn without_a_link_they_are_lost_and_doubled() {
+fn raw_network_loses_and_duplicates_messages() {
     let words = ["links=Weaker(FairLoss)", "stop.at=4s"];
     let mut words: Vec<String> = words
         .iter()
         .flat_map(|word| ["--set".to_owned(), (*word).to_owned()])
         .collect();
-    // The link that needs no key.
+    // Use the link that needs no key.
     words.extend(link(LINKS[0]));
     let Some(went) = go(VETH, &words) else {
         return;
@@ -221,16 +222,16 @@ fn without_a_link_they_are_lost_and_doubled() {
     assert!(figure(&went.run, "/metrics/deliveries") < 2 * EACH_WAY);
 }
 
-/// Every loss and duplication, over the links by turns: minutes.
+/// Tests every loss and duplication rate, rotating through the links. Takes minutes.
 #[test]
 #[ignore = "minutes: cargo test --release -p stormglass --test path netns -- --ignored"]
-fn the_whole_grid() {
+fn links_deliver_exactly_once_at_all_fault_rates() {
     let mut links = LINKS.into_iter().cycle();
     for kind in ["veth", "tun"] {
         for loss in [0, 10, 30, 50] {
             for dup in [0, 10] {
                 let link = links.next().expect("it begins again");
-                assert_once(Bad { kind, loss, dup }, link);
+                assert_once(FaultyPath { kind, loss, dup }, link);
             }
         }
     }

@@ -1,33 +1,33 @@
-//! Two nodes that exchange ten thousand messages each way, and what is asked of the result.
+//! Helpers for running two nodes that exchange 10,000 messages in each direction, and for checking the result.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use serde_json::Value;
 
-/// Messages each way.
+/// Number of messages in each direction.
 pub const EACH_WAY: u64 = 10_000;
 
-/// A link, and what it promises beside delivery exactly once.
+/// Each link and the property that it guarantees in addition to exactly-once delivery.
 pub const LINKS: [(&str, Option<&str>); 3] = [
     ("PerfectLink", None),
     ("FifoLink", Some("always fifo_delivery")),
     ("AuthenticatedLink", Some("always authenticity")),
 ];
 
-/// The scenario.
+/// Returns the path of the scenario file.
 pub fn scenario() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/path/pair.ron")
 }
 
-/// The command.
+/// Returns a `stormglass` command.
 pub fn stormglass() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
     command.stdin(Stdio::null());
     command
 }
 
-/// What chooses this link.
+/// Returns the arguments that select this link.
 pub fn link((protocol, promise): (&str, Option<&str>)) -> Vec<String> {
     let mut words = vec!["--set".to_owned(), format!("protocol={protocol}")];
     if let Some(promise) = promise {
@@ -36,7 +36,7 @@ pub fn link((protocol, promise): (&str, Option<&str>)) -> Vec<String> {
     words
 }
 
-/// The first run of the document that was printed.
+/// Returns the first run in the JSON output.
 pub fn first_run(output: &Output) -> Value {
     let said = String::from_utf8_lossy(&output.stderr);
     let text = String::from_utf8_lossy(&output.stdout);
@@ -45,13 +45,13 @@ pub fn first_run(output: &Output) -> Value {
     document["runs"][0].clone()
 }
 
-/// A figure of a document, by its path.
+/// Returns the number at `path` in a JSON document.
 pub fn figure(document: &Value, path: &str) -> u64 {
     let found = document.pointer(path).and_then(Value::as_u64);
     found.unwrap_or_else(|| panic!("{path} is a figure of {document}"))
 }
 
-/// Every property held, and every message was delivered.
+/// Asserts that every property held and every message was delivered.
 pub fn assert_exactly_once(run: &Value, what: &str) {
     let broken: Vec<String> = run["properties"]
         .as_array()

@@ -1,31 +1,32 @@
 #!/usr/bin/env bash
-# Two network namespaces, a bad path between them, and a node of a scenario in each.
+# Connects two network namespaces by a faulty path and runs one node of a scenario in each.
 #
-#   path.sh veth|tun LOSS DUP STORMGLASS FOLDER MESSAGES ARGUMENT...      LOSS and DUP in percent
+# Usage: path.sh veth|tun LOSS DUP STORMGLASS DIR MESSAGES ARGUMENT...    (LOSS and DUP are percentages)
 #
-# veth: a pair of devices; nft drops what comes in and doubles what goes out.
-# tun:  a router in user space loses, doubles and delays; see tunrouter.py.
-# In an argument {i} is the number of the node.
-# It runs in namespaces of its own (unshare -nmpf --mount-proc), so nothing is left behind. The nodes are asked to end
-# when both have delivered MESSAGES. Exit 77: this path cannot be built here, and standard output says why.
+# veth: a veth pair. nftables drops incoming packets and duplicates outgoing packets.
+# tun:  a user-space router that drops, duplicates and delays packets. See tunrouter.py.
+#
+# `{i}` in an ARGUMENT expands to the node ID.
+# Run the script in new namespaces (unshare -nmpf --mount-proc), so that it needs no cleanup. It stops the nodes once both
+# have delivered MESSAGES messages. If it cannot set up the path, it prints the reason to stdout and exits with code 77.
 set -uo pipefail
-kind=$1 loss=$2 dup=$3 stormglass=$4 folder=$5 messages=$6
+kind=$1 loss=$2 dup=$3 stormglass=$4 dir=$5 messages=$6
 shift 6
 
-cannot() { echo "$*"; exit 77; }
+skip() { echo "$*"; exit 77; }
 
-mount -t tmpfs tmpfs /run && mkdir /run/netns || cannot "no mount namespace"
+mount -t tmpfs tmpfs /run && mkdir /run/netns || skip "no mount namespace"
 for i in 0 1; do
-  ip netns add "h$i" 2>"$folder/ip" || cannot "ip netns add: $(cat "$folder/ip")"
+  ip netns add "h$i" 2>"$dir/ip" || skip "ip netns add: $(cat "$dir/ip")"
   ip -n "h$i" link set lo up
 done
 
 case $kind in
 veth)
-  ip link add e0 netns h0 type veth peer name e0 netns h1 2>"$folder/ip" || cannot "veth: $(cat "$folder/ip")"
+  ip link add e0 netns h0 type veth peer name e0 netns h1 2>"$dir/ip" || skip "veth: $(cat "$dir/ip")"
   for i in 0 1; do
-    ip -n "h$i" addr add "10.98.0.$((i + 1))/24" dev e0 && ip -n "h$i" link set e0 up || cannot "veth: no address"
-    ip netns exec "h$i" nft -f - 2>"$folder/nft" <<RULES || cannot "nft: $(head -1 "$folder/nft")"
+    ip -n "h$i" addr add "10.98.0.$((i + 1))/24" dev e0 && ip -n "h$i" link set e0 up || skip "veth: no address"
+    ip netns exec "h$i" nft -f - 2>"$dir/nft" <<RULES || skip "nft: $(head -1 "$dir/nft")"
 table inet lossy {
   chain in { type filter hook input priority 0; udp dport 9000 numgen random mod 100 < $loss counter drop; }
 }
@@ -36,38 +37,38 @@ RULES
   done
   ;;
 tun)
-  [ -r /dev/net/tun ] && [ -w /dev/net/tun ] || cannot "no access to /dev/net/tun"
+  [ -r /dev/net/tun ] && [ -w /dev/net/tun ] || skip "no access to /dev/net/tun"
   here=$(dirname "$0")
   fraction() { printf '%d.%02d' $(($1 / 100)) $(($1 % 100)); }
   python3 "$here/tunrouter.py" h0 10.98.0.1 h1 10.98.0.2 1 "$(fraction "$loss")" "$(fraction "$dup")" 0.002 0.002 \
-    >"$folder/router" 2>&1 &
+    >"$dir/router" 2>&1 &
   router=$!
-  for _ in $(seq 100); do grep -qs ready "$folder/router" && break; sleep 0.05; done
-  grep -qs ready "$folder/router" || cannot "tun: $(tail -1 "$folder/router")"
+  for _ in $(seq 100); do grep -qs ready "$dir/router" && break; sleep 0.05; done
+  grep -qs ready "$dir/router" || skip "tun: $(tail -1 "$dir/router")"
   ;;
 esac
 
 nodes=()
 for i in 0 1; do
-  ip netns exec "h$i" "$stormglass" udp node "${@//\{i\}/$i}" --id "$i" --fresh --drain 10s -o "$folder/n$i" >"$folder/said-$i" 2>&1 &
+  ip netns exec "h$i" "$stormglass" udp node "${@//\{i\}/$i}" --id "$i" --fresh --drain 10s -o "$dir/n$i" >"$dir/said-$i" 2>&1 &
   nodes+=($!)
 done
 
-# A line of figures a second; they have until the end of the scenario, and then end by themselves.
-delivered() { tail -qn 1 "$folder/n$1/n$1.metrics.jsonl" 2>/dev/null | grep -q "\"indications\":$messages,"; }
+# Each node appends a line of metrics every second. Wait until both have delivered all messages or the scenario ends.
+delivered() { tail -qn 1 "$dir/n$1/n$1.metrics.jsonl" 2>/dev/null | grep -q "\"indications\":$messages,"; }
 while kill -0 "${nodes[@]}" 2>/dev/null && ! { delivered 0 && delivered 1; }; do sleep 0.2; done
-# What comes twice comes soon.
+# Allow time for duplicates to arrive.
 sleep 1
 kill "${nodes[@]}" 2>/dev/null
 status=0
 for node in "${nodes[@]}"; do
   wait "$node"
   code=$?
-  # 143: it was asked to end.
+  # Exit code 143 means that the node was stopped by SIGTERM.
   [ $code = 143 ] || [ $code = 0 ] || status=1
 done
 case $kind in
-veth) for i in 0 1; do ip netns exec "h$i" nft list ruleset | grep counter | sed "s/^[ \t]*/h$i /" >>"$folder/path"; done ;;
-tun) kill "$router"; wait "$router"; tail -1 "$folder/router" >"$folder/path" ;;
+veth) for i in 0 1; do ip netns exec "h$i" nft list ruleset | grep counter | sed "s/^[ \t]*/h$i /" >>"$dir/path"; done ;;
+tun) kill "$router"; wait "$router"; tail -1 "$dir/router" >"$dir/path" ;;
 esac
 exit $status

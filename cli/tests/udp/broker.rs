@@ -1,4 +1,5 @@
-//! The broker of a log is killed again and again, between its writes and in the middle of one: what it has confirmed is processed, once.
+//! Kills a log broker repeatedly, between and during writes, and checks that every acknowledged message is processed
+//! exactly once.
 
 use std::time::Duration;
 
@@ -6,14 +7,14 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::cluster::Cluster;
-use crate::kill::kill_again_and_again;
+use crate::kill::kill_repeatedly;
 use crate::stage::{LIMIT, pause};
 
 const BROKER: u32 = 0;
 const CONSUMER: u32 = 1;
 const PRODUCER: u32 = 2;
 
-/// Offsets and results are one write, so that nothing is processed twice, whenever that is.
+/// Returns a scenario that commits offsets and results in one write, so no crash causes duplicate processing.
 fn scenario(seconds: u32) -> String {
     format!(
         r#"Scenario(
@@ -42,8 +43,8 @@ fn lives_through(kills: u32, seconds: u32) {
     let cluster = Cluster::new(&scenario(seconds), 3);
     let others = [PRODUCER, CONSUMER].map(|node| cluster.start(node, true));
     let mut broker = cluster.start(BROKER, true);
-    kill_again_and_again(&cluster, BROKER, kills, &mut broker);
-    // Whoever publishes goes first, so that all that is in the log can be processed.
+    kill_repeatedly(&cluster, BROKER, kills, &mut broker);
+    // Stop the producer first so that the whole log can be processed.
     for node in others {
         node.signal(Signal::TERM);
         let came = node.end(LIMIT);
@@ -59,19 +60,19 @@ fn lives_through(kills: u32, seconds: u32) {
     let run = &document["runs"][0];
     assert_eq!(run["verdict"], "pass", "{run}");
     assert!(run["metrics"]["writes"].as_u64() > Some(20), "{run}");
-    // Each of its lives again, byte for byte.
+    // Every incarnation replays byte for byte.
     let replay = cluster.stage.run(&["replay", "out"]);
     assert_eq!(replay.code, Some(0), "{replay:?}");
 }
 
 #[test]
-fn a_broker_that_is_killed_loses_nothing_that_it_has_confirmed() {
+fn acknowledged_messages_survive_broker_crashes() {
     lives_through(10, 60);
 }
 
-/// The real thing.
+/// The full-length version, with 50 kills.
 #[test]
 #[ignore = "heavy: fifty kills, for the release suite"]
-fn a_broker_that_is_killed_fifty_times_loses_nothing_that_it_has_confirmed() {
+fn acknowledged_messages_survive_fifty_broker_crashes() {
     lives_through(50, 300);
 }

@@ -1,18 +1,18 @@
-//! A cluster in which each node is a process of its own, that can be killed and started again.
+//! A cluster in which each node is a separate process that can be killed and restarted.
 
 use std::path::PathBuf;
 use std::time::Instant;
 
 use crate::stage::{Running, Stage, loopback};
 
-/// Its scenario, and where its nodes leave their recordings.
+/// A cluster's scenario and the directory for its nodes' recordings.
 pub struct Cluster {
     pub stage: Stage,
     since: Instant,
 }
 
 impl Cluster {
-    /// A cluster of so many nodes that nobody has started yet.
+    /// Creates a cluster of `nodes` nodes without starting them.
     pub fn new(scenario: &str, nodes: u32) -> Cluster {
         let stage = Stage::new();
         stage.write("cluster.ron", scenario);
@@ -23,7 +23,7 @@ impl Cluster {
         }
     }
 
-    /// Starts a node, for the first time or again.
+    /// Starts or restarts a node.
     pub fn start(&self, node: u32, fresh: bool) -> Running {
         let (id, state) = (node.to_string(), format!("state-{node}.redb"));
         let since = format!("{}ms", self.since.elapsed().as_millis());
@@ -38,8 +38,8 @@ impl Cluster {
         self.stage.start(&words)
     }
 
-    /// The recordings of a node, life by life. A life that ended before it did anything has none.
-    pub fn lives(&self, node: u32) -> Vec<(u32, PathBuf)> {
+    /// Returns a node's recordings, one per incarnation. An incarnation that was killed before its first step has none.
+    pub fn incarnations(&self, node: u32) -> Vec<(u32, PathBuf)> {
         let paths = (0..1_000).map(|life| {
             let name = format!("out/n{node}-{life}.recording");
             (life, self.stage.path(&name))

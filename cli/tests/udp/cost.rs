@@ -1,16 +1,16 @@
-//! Without faults a protocol costs over UDP what it costs in the simulator: the same messages, one by one.
+//! Checks that without faults, a protocol sends exactly as many messages over UDP as in the simulator.
 
 use serde_json::Value;
 use shipped::shipped;
 
 use crate::library::{of_each, small_files};
-use crate::stage::{Stage, side_by_side};
+use crate::stage::{Stage, parallel_map};
 
-/// What is compared.
-const FIGURES: [&str; 4] = ["messages", "messages_with_self", "deliveries", "received"];
+/// The metrics to compare.
+const METRICS: [&str; 4] = ["messages", "messages_with_self", "deliveries", "received"];
 
-/// What takes the faults out of a file, and the patience that a busy host needs: nothing is sent again because an
-/// acknowledgement is a little late.
+/// Returns arguments that remove the faults from a scenario and raise its timeouts, so that a late acknowledgment on a
+/// busy host causes no retransmission.
 fn without_faults(protocol: &str) -> Vec<&'static str> {
     let mut words = vec![
         "--set",
@@ -42,15 +42,15 @@ fn without_faults(protocol: &str) -> Vec<&'static str> {
 }
 
 fn figures(metrics: &Value) -> Vec<Option<u64>> {
-    FIGURES.iter().map(|name| metrics[*name].as_u64()).collect()
+    METRICS.iter().map(|name| metrics[*name].as_u64()).collect()
 }
 
-/// Do the counts of this protocol follow from the scenario alone? Those of gossip depend on whom nodes pick, and those of a
-/// failure detector, of who follows a leader, or of a token that never rests, on the moment at which the run ends; and those of
-/// consensus, of quorums and of sagas on who is first.
+/// Returns whether the scenario alone determines the protocol's message counts. Gossip counts depend on peer selection.
+/// Counts for failure detectors, leader-based protocols and circulating tokens depend on when the run ends. Counts for
+/// consensus, quorums and sagas depend on races.
 fn is_fixed(protocol: &str) -> bool {
     let mut entries = shipped().entries().iter();
-    let entry = entries.find(|entry| entry.about().name == protocol);
+    let entry = entries.find(|entry| entry.info().name == protocol);
     let promised = entry.expect("it is shipped").properties();
     let drawn = ["PB", "PFD", "EPFD", "UC", "RC"];
     let is_drawn = |module: &&str| promised[0].number.starts_with(module);
@@ -67,9 +67,9 @@ fn is_fixed(protocol: &str) -> bool {
     !drawn.iter().any(is_drawn) && !others.contains(&protocol)
 }
 
-/// The published counts are those of the real thing too.
+/// The published message counts also hold over UDP.
 #[test]
-fn without_faults_the_counts_are_those_of_the_simulator() {
+fn fault_free_counts_match_the_simulator() {
     let mut files = small_files();
     files.retain(|shipped| shipped.nodes <= 10);
     let mut chosen = of_each(&files, 1);
@@ -87,7 +87,7 @@ fn without_faults_the_counts_are_those_of_the_simulator() {
             }
         }
     }
-    let compared = side_by_side(&runs, |words| {
+    let compared = parallel_map(&runs, |words| {
         let (code, run) = Stage::new().real(words);
         (
             code,
@@ -97,12 +97,13 @@ fn without_faults_the_counts_are_those_of_the_simulator() {
     });
     for (words, (code, real, simulated)) in runs.iter().zip(compared) {
         assert_eq!(code, Some(0), "{words:?}");
-        assert_eq!(real, simulated, "{FIGURES:?} of {words:?}");
+        assert_eq!(real, simulated, "{METRICS:?} of {words:?}");
         assert!(real[0] > Some(0), "{words:?} sends nothing");
     }
 }
 
-/// A protocol, its links, a workload, how many messages that costs so many nodes, and how many steps it takes.
+/// A protocol, its links, a workload, the message count as a function of the cluster size, and the number of
+/// communication steps.
 type Costing = (
     &'static str,
     &'static str,
@@ -111,8 +112,7 @@ type Costing = (
     u64,
 );
 
-/// What an agreement costs whose processes want the same, and an entry into a critical section that nobody else wants to enter, as
-/// theory has it.
+/// Theoretical costs of agreement with unanimous proposals, and of an uncontended critical section entry.
 const AGREEMENT: [Costing; 13] = [
     (
         r#"Paxos(timeout: "30s")"#,
@@ -222,7 +222,7 @@ fn agreement_costs(sizes: &[u64]) {
             runs.push((text, [cost(*n), steps]));
         }
     }
-    let counted = side_by_side(&runs, |(text, _)| {
+    let counted = parallel_map(&runs, |(text, _)| {
         let stage = Stage::new();
         stage.write("count.ron", text);
         let (code, run) = stage.real(&["count.ron"]);
@@ -237,22 +237,22 @@ fn agreement_costs(sizes: &[u64]) {
 }
 
 #[test]
-fn an_agreement_costs_over_udp_what_its_formula_says() {
+fn agreement_cost_over_udp_matches_formula() {
     agreement_costs(&[4, 13]);
 }
 
 #[test]
 #[ignore = "release suite: every size up to 13"]
-fn an_agreement_of_any_size_costs_over_udp_what_its_formula_says() {
+fn agreement_cost_over_udp_matches_formula_for_all_sizes() {
     agreement_costs(&(2..=13).collect::<Vec<u64>>());
 }
 
-/// Node 0 loses patience long before the others: an election, the first entry of its term and a command are a round trip each to
-/// everybody, and the run is over before the first heartbeat.
+/// Node 0 times out long before the others. The election, the first entry of its term and one command each cost a round
+/// trip to every follower. The run ends before the first heartbeat.
 #[test]
-fn a_command_of_raft_costs_over_udp_what_its_formula_says() {
+fn raft_command_cost_over_udp_matches_formula() {
     let runs = [4, 9];
-    let counted = side_by_side(&runs, |n| {
+    let counted = parallel_map(&runs, |n| {
         let stage = Stage::new();
         let text = format!(
             "Scenario(name: \"count\", nodes: {n}, network: (latency: Fixed(\"2ms\")), protocol: Raft(timeout: \"2s\", \

@@ -1,4 +1,4 @@
-//! SIGTERM and Ctrl-C: the first one ends a run in good order, the second one at once.
+//! SIGTERM and Ctrl-C: the first signal shuts a run down gracefully, and the second one stops it immediately.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -7,7 +7,7 @@ use rustix::process::Signal;
 
 use crate::stage::{LIMIT, Running, Stage, pause, until};
 
-/// What it is asked for it sends again and again: this one is never quiet.
+/// A scenario that retransmits forever and never becomes quiescent.
 const ENDLESS: &str = r#"Scenario(
     name: "endless",
     nodes: 3,
@@ -18,7 +18,7 @@ const ENDLESS: &str = r#"Scenario(
     stop: (at: "60s", when: Never),
 )"#;
 
-/// The same over links that fall quiet once nobody asks for anything more.
+/// A similar scenario whose links become quiescent when the requests stop.
 const CALM: &str = r#"Scenario(
     name: "calm",
     nodes: 3,
@@ -28,8 +28,8 @@ const CALM: &str = r#"Scenario(
     stop: (at: "60s", when: Never),
 )"#;
 
-/// Starts a run and waits until it is under way.
-fn under_way(stage: &Stage, name: &str, text: &str, more: &[&str]) -> Running {
+/// Starts a run and waits until it is running.
+fn start_and_wait(stage: &Stage, name: &str, text: &str, more: &[&str]) -> Running {
     let file = format!("{name}.ron");
     stage.write(&file, text);
     let words = [&["udp", "run", &file], more].concat();
@@ -49,13 +49,13 @@ fn under_way(stage: &Stage, name: &str, text: &str, more: &[&str]) -> Running {
     running
 }
 
-/// Whoever interrupts a run loses nothing of it.
+/// Interrupting a run loses no data.
 #[test]
-fn a_run_that_is_interrupted_is_whole() {
+fn interrupted_run_shuts_down_gracefully() {
     for (signal, code) in [(Signal::TERM, 143), (Signal::INT, 130)] {
         for more in [&[][..], &["--processes"]] {
             let stage = Stage::new();
-            let running = under_way(&stage, "calm", CALM, more);
+            let running = start_and_wait(&stage, "calm", CALM, more);
             running.signal(signal);
             let came = running.end(LIMIT);
             assert_eq!(came.code, Some(code), "{more:?}: {came:?}");
@@ -75,15 +75,15 @@ fn a_run_that_is_interrupted_is_whole() {
     }
 }
 
-/// What drains is bounded: a run that never falls quiet ends when the time for that is over.
+/// Draining has a time limit, so a run that never becomes quiescent still ends.
 #[test]
-fn a_run_that_does_not_fall_quiet_ends_all_the_same() {
+fn drain_times_out_without_quiescence() {
     for more in [
         &["--drain", "300ms"][..],
         &["--drain", "300ms", "--processes"],
     ] {
         let stage = Stage::new();
-        let running = under_way(&stage, "endless", ENDLESS, more);
+        let running = start_and_wait(&stage, "endless", ENDLESS, more);
         running.signal(Signal::TERM);
         let came = running.end(LIMIT);
         assert_eq!(came.code, Some(143), "{more:?}: {came:?}");
@@ -92,15 +92,15 @@ fn a_run_that_does_not_fall_quiet_ends_all_the_same() {
     }
 }
 
-/// Whoever is in a hurry says it twice. Nobody is left behind.
+/// A second signal stops the run immediately and leaves no child processes behind.
 #[test]
-fn a_second_signal_ends_a_run_at_once() {
+fn second_signal_stops_run_immediately() {
     for more in [&["--drain", "1h"][..], &["--drain", "1h", "--processes"]] {
         for (signal, code) in [(Signal::TERM, 143), (Signal::INT, 130)] {
             let stage = Stage::new();
-            let mut running = under_way(&stage, "endless", ENDLESS, more);
+            let mut running = start_and_wait(&stage, "endless", ENDLESS, more);
             running.signal(signal);
-            // Signals that follow each other too closely are one.
+            // Signals that arrive too close together are coalesced.
             pause(Duration::from_millis(300));
             if more.len() == 2 {
                 assert!(!running.is_over(), "{more:?}: it did not drain");
@@ -117,7 +117,7 @@ fn a_second_signal_ends_a_run_at_once() {
     }
 }
 
-/// Is there a process with these words in its command?
+/// Returns whether a process has `words` in its command line.
 fn is_running(words: &str) -> bool {
     let Ok(processes) = fs::read_dir("/proc") else {
         return false;

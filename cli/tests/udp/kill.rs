@@ -1,4 +1,4 @@
-//! A node is killed again and again, whatever it is doing, and started again: nothing that it has said is forgotten.
+//! Kills and restarts a node repeatedly at arbitrary points, and checks that it loses nothing that it has reported.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -9,15 +9,15 @@ use rand_chacha::ChaCha8Rng;
 use rustix::process::Signal;
 use serde_json::Value;
 use sim_core::sim::Output;
-use udp::recording::{Entry, Recorded, read};
+use udp::recording::{Entry, ParsedRecording, read};
 
 use crate::cluster::Cluster;
 use crate::stage::{LIMIT, Running, pause, until};
 
-/// Whoever is killed.
+/// The node that is killed.
 const VICTIM: u32 = 2;
 
-/// Two nodes that live send to one that is killed, and it to one of them.
+/// Returns a scenario in which two correct nodes send to the victim, and the victim sends to one of them.
 fn scenario(seconds: u32) -> String {
     format!(
         r#"Scenario(
@@ -38,11 +38,11 @@ fn scenario(seconds: u32) -> String {
     )
 }
 
-/// Has this node got something in a later life than this one?
-fn is_back(cluster: &Cluster, node: u32, before: Option<u32>) -> bool {
-    let last = cluster.lives(node).pop();
+/// Returns whether the node has received input in an incarnation later than `before`.
+fn has_recovered(cluster: &Cluster, node: u32, before: Option<u32>) -> bool {
+    let last = cluster.incarnations(node).pop();
     last.is_some_and(|(life, path)| {
-        let came = |recorded: Recorded| {
+        let came = |recorded: ParsedRecording| {
             let mut entries = recorded.entries.iter();
             entries.any(|entry| matches!(entry, Entry::Came(..)))
         };
@@ -50,9 +50,8 @@ fn is_back(cluster: &Cluster, node: u32, before: Option<u32>) -> bool {
     })
 }
 
-/// Kills this node, the victim, so many times; every fifth time before it has come to anything. Gives the longest time until it
-/// was back.
-pub(crate) fn kill_again_and_again(
+/// Kills and restarts the node repeatedly. Every fifth kill occurs during startup. Returns the longest recovery time.
+pub(crate) fn kill_repeatedly(
     cluster: &Cluster,
     node: u32,
     kills: u32,
@@ -60,7 +59,9 @@ pub(crate) fn kill_again_and_again(
 ) -> Duration {
     let mut random = ChaCha8Rng::seed_from_u64(1);
     let mut longest = Duration::ZERO;
-    let began = until(LIMIT, || is_back(cluster, node, None) || victim.is_over());
+    let began = until(LIMIT, || {
+        has_recovered(cluster, node, None) || victim.is_over()
+    });
     if !began || victim.is_over() {
         panic!("it never began: {:?}", victim.end_now());
     }
@@ -76,10 +77,12 @@ pub(crate) fn kill_again_and_again(
         if kill % 5 == 4 {
             continue;
         }
-        let before = cluster.lives(node).pop().map(|(life, _)| life);
+        let before = cluster.incarnations(node).pop().map(|(life, _)| life);
         let since = Instant::now();
         *victim = cluster.start(node, false);
-        let back = until(LIMIT, || is_back(cluster, node, before) || victim.is_over());
+        let back = until(LIMIT, || {
+            has_recovered(cluster, node, before) || victim.is_over()
+        });
         assert!(
             back && !victim.is_over(),
             "it is not back after {kill} kills"
@@ -92,14 +95,14 @@ pub(crate) fn kill_again_and_again(
     longest
 }
 
-/// What a life said and wrote.
+/// The indications and disk writes of one incarnation.
 #[derive(Default)]
 struct Told {
     said: Vec<Vec<u8>>,
     wrote: Vec<Vec<u8>>,
 }
 
-fn told(recorded: &Recorded) -> Told {
+fn told(recorded: &ParsedRecording) -> Told {
     let mut told = Told::default();
     for entry in &recorded.entries {
         let Entry::Did(outputs) = entry else { continue };
@@ -114,8 +117,8 @@ fn told(recorded: &Recorded) -> Told {
     told
 }
 
-/// What one life wrote the next one finds, and nobody hears a thing twice.
-fn check_lives(lives: &[(u32, PathBuf)]) {
+/// Checks that each incarnation recovers the writes of the previous one, and that no message is delivered twice.
+fn check_incarnations(lives: &[(u32, PathBuf)]) {
     let mut known: Vec<Vec<u8>> = Vec::new();
     let mut heard: BTreeSet<Vec<u8>> = BTreeSet::new();
     let mut last = None;
@@ -132,7 +135,7 @@ fn check_lives(lives: &[(u32, PathBuf)]) {
         );
         last = Some(found.incarnation);
         assert_eq!(found.snapshot, None, "so few writes are not put together");
-        // It may find more: what was durable when it was killed, and not recorded yet.
+        // The node may recover more: writes that were durable but not yet recorded when it was killed.
         assert!(
             found.writes.starts_with(&known),
             "life {life} finds {} writes, and {} were acknowledged before",
@@ -143,7 +146,7 @@ fn check_lives(lives: &[(u32, PathBuf)]) {
         known.clone_from(&found.writes);
         known.extend(wrote);
         for (place, said) in said.into_iter().enumerate() {
-            // The last entry of its log it says again: it cannot know whether it has said it.
+            // The node reports its last log entry again, because it cannot know whether it did so before the crash.
             let is_new = heard.insert(said);
             assert!(
                 is_new || place == 0 && *life > 0,
@@ -162,8 +165,8 @@ fn lives_through(kills: u32, seconds: u32, back_within: Duration) {
     let cluster = Cluster::new(&scenario(seconds), 3);
     let others = [0, 1].map(|node| cluster.start(node, true));
     let mut victim = cluster.start(VICTIM, true);
-    let longest = kill_again_and_again(&cluster, VICTIM, kills, &mut victim);
-    // Whoever sends goes first, so that all that it has sent can arrive.
+    let longest = kill_repeatedly(&cluster, VICTIM, kills, &mut victim);
+    // Stop the senders first so that all of their messages can arrive.
     for other in &others {
         other.signal(Signal::TERM);
     }
@@ -175,11 +178,11 @@ fn lives_through(kills: u32, seconds: u32, back_within: Duration) {
     let came = victim.end(LIMIT);
     assert_eq!(came.code, Some(143), "{came:?}");
 
-    let lives = cluster.lives(VICTIM);
-    // Those that were killed at once may have left nothing.
+    let lives = cluster.incarnations(VICTIM);
+    // Incarnations that were killed during startup may have no recording.
     let least = usize::try_from(kills - kills / 5).expect("it is small");
     assert!(lives.len() > least, "{} lives", lives.len());
-    check_lives(&lives);
+    check_incarnations(&lives);
     let came = cluster.stage.run(&["udp", "collect", "out", "--json"]);
     assert_eq!(came.code, Some(0), "{came:?}");
     let document: Value = serde_json::from_str(&came.out).expect("it is JSON");
@@ -194,15 +197,15 @@ fn lives_through(kills: u32, seconds: u32, back_within: Duration) {
     );
 }
 
-/// Ten kills; how soon it is back is for the release suite to say, on a host that is not busy.
+/// Kills the node ten times. Only the release suite checks the recovery time, because that needs an idle host.
 #[test]
-fn a_node_that_is_killed_forgets_nothing() {
+fn killed_node_keeps_durable_state() {
     lives_through(10, 60, Duration::from_secs(30));
 }
 
-/// The real thing.
+/// The full-length version, with 50 kills.
 #[test]
 #[ignore = "heavy: fifty kills, for the release suite"]
-fn a_node_that_is_killed_fifty_times_forgets_nothing_and_is_soon_back() {
+fn node_killed_fifty_times_keeps_state_and_recovers_quickly() {
     lives_through(50, 120, Duration::from_secs(2));
 }

@@ -1,4 +1,4 @@
-//! Whoever leads is killed again and again: what clients were told is true all the same.
+//! Kills the leader repeatedly and checks that the responses to clients remain correct.
 
 use std::time::Duration;
 
@@ -15,8 +15,8 @@ use crate::stage::{LIMIT, Running, pause, until};
 const SERVERS: u32 = 3;
 const CLIENTS: u32 = 2;
 
-/// One client adds to a counter, the other reads it, and both have an account. All are patient, so that a host that is busy elsewhere
-/// does not depose one leader after the other.
+/// Returns a scenario in which one client increments a counter, the other reads it, and both make deposits. Timeouts
+/// are long so that a busy host does not cause repeated elections.
 fn scenario(seconds: u32) -> String {
     format!(
         r#"Scenario(
@@ -41,7 +41,7 @@ fn scenario(seconds: u32) -> String {
     )
 }
 
-/// What each server has said in its present life: only a leader says anything.
+/// Returns the number of indications of each server in its current incarnation. Only a leader emits indications.
 fn said(cluster: &Cluster) -> [usize; SERVERS as usize] {
     let of_entry = |entry: &Entry| match entry {
         Entry::Did(outputs) => {
@@ -52,14 +52,14 @@ fn said(cluster: &Cluster) -> [usize; SERVERS as usize] {
     };
     std::array::from_fn(|server| {
         let last = cluster
-            .lives(u32::try_from(server).expect("it is small"))
+            .incarnations(u32::try_from(server).expect("it is small"))
             .pop();
         let recorded = last.and_then(|(_, path)| read(&path).ok());
         recorded.map_or(0, |recorded| recorded.entries.iter().map(of_entry).sum())
     })
 }
 
-/// The server that carries out calls from now on.
+/// Returns the server that currently executes calls.
 fn leader(cluster: &Cluster) -> usize {
     let before = said(cluster);
     let mut leader = None;
@@ -84,12 +84,12 @@ fn lives_through(kills: u32, seconds: u32) {
         pause(Duration::from_millis(random.random_range(0..200)));
         nodes[leader].signal(Signal::KILL);
         assert!(until(LIMIT, || nodes[leader].is_over()));
-        // Some are away for so long that the others have put a snapshot in the place of what they miss.
+        // Some servers stay down long enough that the entries they missed are compacted into a snapshot.
         pause(Duration::from_millis(random.random_range(0..1_000)));
         nodes[leader] = cluster.start(u32::try_from(leader).expect("it is small"), false);
     }
     leader(&cluster);
-    // Clients go first, so that they get their answers.
+    // Stop the clients first so that they receive their responses.
     for node in nodes.into_iter().rev() {
         node.signal(Signal::TERM);
         let came = node.end(LIMIT);
@@ -102,7 +102,7 @@ fn lives_through(kills: u32, seconds: u32) {
         .expect("promises");
     assert_eq!(promises.len(), 4, "{document}");
     for promise in promises {
-        // A call can be under way when its client is stopped: it was not acknowledged, and may have no effect.
+        // A call can be in flight when its client stops. It was not acknowledged, so it may have no effect.
         let may_be_open = promise["name"] == "exactly_once_effect";
         let verdict = &promise["verdict"];
         let is_kept = verdict == "held" || may_be_open && verdict == "pending";
@@ -113,13 +113,13 @@ fn lives_through(kills: u32, seconds: u32) {
 }
 
 #[test]
-fn nothing_acknowledged_is_lost_with_the_leader() {
+fn acknowledged_calls_survive_leader_crashes() {
     lives_through(5, 120);
 }
 
-/// The real thing.
+/// The full-length version, with 50 kills.
 #[test]
 #[ignore = "heavy: fifty kills, for the release suite"]
-fn nothing_acknowledged_is_lost_with_fifty_leaders() {
+fn acknowledged_calls_survive_fifty_leader_crashes() {
     lives_through(50, 600);
 }

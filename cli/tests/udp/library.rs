@@ -1,35 +1,36 @@
-//! Every protocol of the registry holds over UDP what its shipped scenarios promise. One that is added joins by itself.
+//! Checks that the library scenarios of every registered protocol pass over UDP. New protocols are included
+//! automatically.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use scenarios::format::{Overrides, Scenario, Sentence, Sources, read};
-use scenarios::run::Options;
+use scenarios::format::{AssertionKind, Overrides, Scenario, Sources, read};
+use scenarios::run::RunOptions;
 use shipped::shipped;
 
-use crate::stage::{Came, Stage, library, side_by_side};
+use crate::stage::{CommandOutput, Stage, library, parallel_map};
 
-/// No cluster of these tests is larger.
+/// Maximum cluster size in these tests.
 const NODES_MAX: u32 = 10;
-/// No run of these tests is longer, in virtual time.
+/// Maximum run duration in these tests, in virtual time.
 const LONGEST_NS: u64 = 2_500_000_000;
 
-/// A file of the library.
-pub struct Shipped {
-    /// From the folder of a stage.
+/// A library scenario.
+pub struct LibraryScenario {
+    /// The path, relative to the test directory.
     pub file: String,
     pub protocol: String,
     pub nodes: u32,
-    /// How long it takes in the simulator.
+    /// The duration of the simulated run.
     pub takes_ns: u64,
-    /// Its expectations about the states of processes, as `expect[1]`.
+    /// Paths of the assertions about process state, such as `expect[1]`.
     of_states: Vec<String>,
-    /// Its safety assertions that assume bounded message delays, which a busy host does not provide.
+    /// Paths of the safety assertions that assume bounded message delays, which a busy host does not provide.
     synchronous: Vec<String>,
 }
 
-impl Shipped {
+impl LibraryScenario {
     /// Returns the arguments of `udp run` for this file.
     fn arguments(&self, processes: bool) -> Vec<&str> {
         let mut words = vec![self.file.as_str()];
@@ -43,32 +44,32 @@ impl Shipped {
     }
 }
 
-/// The files of the library that are no trouble for a small host, the quickest first.
-pub fn small_files() -> Vec<Shipped> {
-    let mut found: Vec<Shipped> = files().iter().filter_map(|path| look(path)).collect();
+/// Returns the library scenarios that a small host can run, shortest first.
+pub fn small_files() -> Vec<LibraryScenario> {
+    let mut found: Vec<LibraryScenario> = files().iter().filter_map(|path| look(path)).collect();
     found.sort_by_key(|shipped| shipped.takes_ns);
     found
 }
 
-fn look(path: &Path) -> Option<Shipped> {
+fn look(path: &Path) -> Option<LibraryScenario> {
     let mut sources = Sources::new();
-    let text = fs::read_to_string(path).expect("it is there");
+    let text = fs::read_to_string(path).expect("the file exists");
     let source = sources.add(path.display().to_string(), text);
     let reading = read(&sources, source, &Overrides::default(), shipped().entries());
-    let scenario: Scenario = reading.scenario.expect("shipped files can be read");
-    // In real time no timer runs out at the very nanosecond of a deadline.
+    let scenario: Scenario = reading.scenario.expect("library scenarios are valid");
+    // In real time, a timer never fires exactly at its deadline.
     let is_exact = scenario
         .expect
         .iter()
         .any(|expectation| expectation.text.contains("deadline_respected"));
-    // Scenarios for a search are made of races.
+    // Scenarios for fault search depend on races.
     if scenario.nodes > NODES_MAX || is_exact || scenario.chaos().is_some() {
         return None;
     }
     let safety_assertions = |names: &[&str]| -> Vec<String> {
         let all = scenario.expect.iter().enumerate();
-        all.filter_map(|(index, one)| match &one.sentence {
-            Sentence::Always { property } if names.contains(&property.as_str()) => {
+        all.filter_map(|(index, one)| match &one.kind {
+            AssertionKind::Always { property } if names.contains(&property.as_str()) => {
                 Some(format!("expect[{index}]"))
             }
             _ => None,
@@ -76,11 +77,13 @@ fn look(path: &Path) -> Option<Shipped> {
         .collect()
     };
     let of_states = safety_assertions(&scenario.protocol.invariants());
-    let synchronous = safety_assertions(scenario.protocol.while_calm());
-    let run = scenarios::run::run(&scenario, Options::default());
+    let synchronous = safety_assertions(scenario.protocol.fault_free_only());
+    let run = scenarios::run::run(&scenario, RunOptions::default());
     let takes_ns = run.metrics.virtual_time_ns;
-    let below = path.strip_prefix(library()).expect("it is in the library");
-    (takes_ns <= LONGEST_NS).then(|| Shipped {
+    let below = path
+        .strip_prefix(library())
+        .expect("the file is in the library");
+    (takes_ns <= LONGEST_NS).then(|| LibraryScenario {
         file: Path::new("scenarios").join(below).display().to_string(),
         protocol: name(&scenario.protocol_text).to_owned(),
         nodes: scenario.nodes,
@@ -90,18 +93,18 @@ fn look(path: &Path) -> Option<Shipped> {
     })
 }
 
-/// The name in `EagerMulticast(relay: true)`.
+/// Returns the name part of a value such as `EagerMulticast(relay: true)`.
 fn name(text: &str) -> &str {
     text.split('(').next().unwrap_or(text)
 }
 
-/// All scenario files, in order.
+/// Returns all scenario files in sorted order.
 fn files() -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut folders = vec![library()];
     while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(folder).expect("it is a folder") {
-            let path = entry.expect("it can be listed").path();
+        for entry in fs::read_dir(folder).expect("the directory is readable") {
+            let path = entry.expect("the directory entry is readable").path();
             if path.is_dir() {
                 folders.push(path);
             } else if path.extension().is_some_and(|ending| ending == "ron") {
@@ -113,9 +116,12 @@ fn files() -> Vec<PathBuf> {
     found
 }
 
-/// For each protocol of the registry, some of its files.
-pub fn of_each(files: &[Shipped], most: usize) -> BTreeMap<&'static str, Vec<&Shipped>> {
-    let entries = shipped().entries().iter().map(|entry| entry.about().name);
+/// Returns up to `limit` scenarios for each registered protocol.
+pub fn of_each(
+    files: &[LibraryScenario],
+    most: usize,
+) -> BTreeMap<&'static str, Vec<&LibraryScenario>> {
+    let entries = shipped().entries().iter().map(|entry| entry.info().name);
     let of = |name| {
         let own = files.iter().filter(move |file| file.protocol == name);
         own.take(most).collect()
@@ -124,7 +130,7 @@ pub fn of_each(files: &[Shipped], most: usize) -> BTreeMap<&'static str, Vec<&Sh
 }
 
 /// Runs a file up to three times, because a busy host may miss a deadline. A safety violation is never retried.
-fn passes(words: &[&str], stage: fn() -> Stage) -> Result<(), Came> {
+fn passes(words: &[&str], stage: fn() -> Stage) -> Result<(), CommandOutput> {
     let run = |words: &[&str]| stage().run(&[&["udp", "run"], words].concat());
     let mut came = run(words);
     for _ in 0..2 {
@@ -138,9 +144,10 @@ fn passes(words: &[&str], stage: fn() -> Stage) -> Result<(), Came> {
         }
         came = run(words);
     }
-    // On a busy host nobody may have heard of one message before it sent another: then there is no order to judge, and none is broken.
+    // On a busy host, no node may have received a message before sending another. The ordering property then holds
+    // vacuously.
     let says = |what| came.out.contains(what);
-    let was_idle = came.code == Some(3) && says(" not exercised ") && !says("undecided");
+    let was_idle = came.code == Some(3) && says(" not exercised ") && !says("inconclusive");
     if came.code == Some(0) || was_idle {
         Ok(())
     } else {
@@ -149,28 +156,28 @@ fn passes(words: &[&str], stage: fn() -> Stage) -> Result<(), Came> {
 }
 
 fn all_pass(runs: &[Vec<&str>], stage: fn() -> Stage) {
-    let failed = side_by_side(runs, |words| passes(words, stage).err());
+    let failed = parallel_map(runs, |words| passes(words, stage).err());
     let failed: Vec<_> = runs.iter().zip(failed).collect();
     for (words, came) in failed {
-        if let Some(Came { code, out, err }) = came {
+        if let Some(CommandOutput { code, out, err }) = came {
             panic!("{words:?} ended with {code:?}\n{out}\n{err}");
         }
     }
 }
 
-/// A protocol that nobody has run over UDP is not shipped.
+/// Every built-in protocol must be tested over UDP.
 #[test]
-fn every_protocol_keeps_its_promises_over_udp() {
+fn every_protocol_passes_over_udp() {
     let files = small_files();
     let chosen = of_each(&files, 2);
     for (name, files) in &chosen {
         assert!(
             !files.is_empty(),
-            "no shipped scenario with at most {NODES_MAX} nodes and {LONGEST_NS} ns uses {name}: add one to scenarios/"
+            "no library scenario with at most {NODES_MAX} nodes and {LONGEST_NS} ns uses {name}: add one to scenarios/"
         );
     }
     // One file of each protocol runs on the native event loop, and one on the portable one.
-    let runs = |pick: fn(&[&Shipped]) -> usize| -> Vec<Vec<&str>> {
+    let runs = |pick: fn(&[&LibraryScenario]) -> usize| -> Vec<Vec<&str>> {
         let files = chosen.values().map(|files| files[pick(files)]);
         files.map(|shipped| shipped.arguments(false)).collect()
     };
@@ -178,9 +185,9 @@ fn every_protocol_keeps_its_promises_over_udp() {
     all_pass(&runs(|files| files.len() - 1), Stage::portable);
 }
 
-/// Nothing may rest on memory that processes of one host would share.
+/// No protocol may depend on memory shared between nodes.
 #[test]
-fn every_protocol_keeps_its_promises_with_a_process_for_each_node() {
+fn every_protocol_passes_with_one_process_per_node() {
     let files = small_files();
     let chosen = of_each(&files, 1);
     let runs: Vec<Vec<&str>> = chosen
@@ -192,14 +199,16 @@ fn every_protocol_keeps_its_promises_with_a_process_for_each_node() {
     all_pass(&runs, Stage::new);
 }
 
-/// The whole library, variants too, but what only a simulator can do: bounds without any slack (`at-last`, deadlines), and a
-/// crowd that is too much for one loop (`eager-crowd`).
+/// Runs the whole library, including variants. Skips scenarios that only a simulator can pass: bounds without slack
+/// (`at-last`, deadlines) and clusters too large for one event loop (`eager-crowd`).
 #[test]
 #[ignore = "heavy: the whole library in real time, for the release suite"]
-fn the_library_holds_over_udp() {
+fn scenario_library_passes_over_udp() {
     let mut runs: Vec<Vec<String>> = Vec::new();
     for path in files() {
-        let below = path.strip_prefix(library()).expect("it is in the library");
+        let below = path
+            .strip_prefix(library())
+            .expect("the file is in the library");
         let file = Path::new("scenarios").join(below).display().to_string();
         let only_simulated = [
             "eager-crowd",

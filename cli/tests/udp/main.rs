@@ -1,5 +1,5 @@
-//! Real sockets, seen from outside: the command runs scenarios over loopback, is killed, interrupted and given the wrong
-//! files, and what it recorded is replayed.
+//! End-to-end tests of the UDP runtime. They run scenarios over loopback, kill and interrupt the command, pass it
+//! invalid files, and replay its recordings.
 
 #[path = "../common/mod.rs"]
 mod common;

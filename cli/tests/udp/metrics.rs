@@ -1,15 +1,15 @@
-//! The lines that a run writes of itself while it goes on.
+//! Tests the periodic metrics that a run writes.
 
 use std::fs;
 use std::path::Path;
 
 use serde_json::Value;
-use udp::counts::Counts;
+use udp::counts::LoopStats;
 
 use crate::stage::Stage;
 
-/// Reads the lines of a file, each with its counts.
-fn lines(path: &Path) -> Vec<(Value, Counts)> {
+/// Reads a metrics file and returns each line with its counters.
+fn lines(path: &Path) -> Vec<(Value, LoopStats)> {
     let text = fs::read_to_string(path).expect("it is there");
     assert!(text.ends_with('\n'), "whole lines");
     let lines = text.lines().map(|line| {
@@ -20,11 +20,11 @@ fn lines(path: &Path) -> Vec<(Value, Counts)> {
     lines.collect()
 }
 
-/// Every line adds up, and nothing counts backwards.
-fn check(lines: &[(Value, Counts)]) {
+/// Checks that each line is consistent and that no counter decreases.
+fn check(lines: &[(Value, LoopStats)]) {
     assert!(!lines.is_empty());
     for (line, counts) in lines {
-        assert_eq!(counts.broken_rule(), None, "{line}");
+        assert_eq!(counts.violated_invariant(), None, "{line}");
         let messages = &counts.messages;
         let refused = [
             messages.not_here,
@@ -37,7 +37,7 @@ fn check(lines: &[(Value, Counts)]) {
         assert_eq!(messages.came, fates, "{line}");
         assert!(line["memory_bytes"].as_u64() > Some(0), "{line}");
     }
-    let of = |pick: fn(&(Value, Counts)) -> u64| lines.iter().map(pick).collect::<Vec<_>>();
+    let of = |pick: fn(&(Value, LoopStats)) -> u64| lines.iter().map(pick).collect::<Vec<_>>();
     for grows in [
         of(|(line, _)| line["at_ns"].as_u64().unwrap_or_default()),
         of(|(line, _)| line["messages"].as_u64().unwrap_or_default()),
@@ -48,9 +48,9 @@ fn check(lines: &[(Value, Counts)]) {
     }
 }
 
-/// A run of more than a second tells of itself more than once, and at last what its result says.
+/// A run of more than a second writes several lines, and the last one matches its result.
 #[test]
-fn lines_of_metrics_add_up() {
+fn metrics_are_consistent() {
     let stage = Stage::new();
     let words = [
         "scenarios/links/stubborn.ron",
@@ -69,9 +69,9 @@ fn lines_of_metrics_add_up() {
     }
 }
 
-/// Each process has lines of its own, and what one sends another gets, for nothing is lost here.
+/// Each process writes its own metrics. Nothing is lost here, so the sent and received totals match.
 #[test]
-fn lines_of_all_processes_add_up_to_the_run() {
+fn per_process_metrics_sum_to_run_totals() {
     let stage = Stage::new();
     let (code, run) = stage.real(&["scenarios/multicast/eager.ron", "-p", "n=4", "--processes"]);
     assert_eq!(code, Some(0), "{run}");

@@ -1,16 +1,16 @@
-//! What was recorded of a real run happens again, byte for byte; and what was changed in a recording is noticed.
+//! Checks that a recorded UDP run replays byte for byte, and that changes to a recording are detected.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 use sim_core::sim::Output;
-use udp::recording::{Entry, Recorded, Recording, read};
+use udp::recording::{Entry, ParsedRecording, RecordingWriter, read};
 
-use crate::stage::{Came, Stage, side_by_side};
+use crate::stage::{CommandOutput, Stage, parallel_map};
 
-/// Everything that can go wrong, in a process for all: files of the library, with what else the command is told.
-const TROUBLE: [&str; 14] = [
+/// Library scenarios with extra arguments that cover all fault kinds, with all nodes in one process.
+const FAULT_SCENARIOS: [&str; 14] = [
     "multicast/eager-lossy.ron",
     "links/logged-recovery.ron",
     "links/bursts.ron --variant bursts --set stop.at=2s",
@@ -26,8 +26,8 @@ const TROUBLE: [&str; 14] = [
     "processes/failing-disk.ron",
     "processes/manager-crash.ron",
 ];
-/// The same with a process for each node.
-const APART: [&str; 4] = [
+/// Similar scenarios with one process per node.
+const MULTI_PROCESS_SCENARIOS: [&str; 4] = [
     "multicast/eager-sender-crash.ron",
     "links/logged-recovery.ron",
     "processes/amnesia.ron",
@@ -45,16 +45,16 @@ fn fifty_runs_with_faults_replay_byte_for_byte() {
     replay(3, 2, 1_000);
 }
 
-/// A recording is all that a run was: nothing that a protocol does may come from anywhere else.
+/// Checks that a recording captures every input that affects a protocol.
 fn replay(seeds: u64, apart: u64, outputs_min: u64) {
     let mut runs: Vec<(&str, u64, bool)> = Vec::new();
-    for file in TROUBLE {
+    for file in FAULT_SCENARIOS {
         runs.extend((1..=seeds).map(|seed| (file, seed, false)));
     }
-    for file in APART {
+    for file in MULTI_PROCESS_SCENARIOS {
         runs.extend((1..=apart).map(|seed| (file, seed, true)));
     }
-    let came = side_by_side(&runs, |(file, seed, apart)| {
+    let came = parallel_map(&runs, |(file, seed, apart)| {
         let stage = Stage::new();
         let (file, seed) = (format!("scenarios/{file}"), seed.to_string());
         let mut words = vec!["udp", "run", "--seed", &seed];
@@ -67,7 +67,7 @@ fn replay(seeds: u64, apart: u64, outputs_min: u64) {
     });
     let mut outputs = 0;
     for (what, (run, replay)) in runs.iter().zip(&came) {
-        // With another seed a run may break what it promises with its own; it happened all the same.
+        // With a different seed, a run may violate its assertions. It must still replay.
         assert!(matches!(run.code, Some(0 | 1 | 3)), "{what:?}: {run:?}");
         assert_eq!(replay.code, Some(0), "{what:?}: {replay:?}");
         assert!(replay.out.starts_with("SAME "), "{what:?}: {replay:?}");
@@ -76,15 +76,15 @@ fn replay(seeds: u64, apart: u64, outputs_min: u64) {
     assert!(outputs > outputs_min, "{outputs} outputs were compared");
 }
 
-/// How many outputs a replay says that it has compared.
-fn compared(replay: &Came) -> u64 {
+/// Returns the number of outputs that a replay compared.
+fn compared(replay: &CommandOutput) -> u64 {
     let words: Vec<&str> = replay.out.split_whitespace().collect();
     let at = words.iter().position(|word| *word == "outputs,");
     let number = at.and_then(|at| words[at - 1].parse().ok());
     number.unwrap_or_else(|| panic!("no number of outputs in {replay:?}"))
 }
 
-/// A run with its only recording.
+/// Executes a run and returns its only recording.
 fn recorded() -> (Stage, PathBuf) {
     let stage = Stage::new();
     let run = stage.run(&["udp", "run", "scenarios/multicast/eager.ron"]);
@@ -93,19 +93,19 @@ fn recorded() -> (Stage, PathBuf) {
     (stage, path)
 }
 
-/// Writes a recording anew, with its lengths and checksums as they should be.
-fn write(path: &Path, recorded: &Recorded) {
+/// Rewrites a recording with valid lengths and checksums.
+fn write(path: &Path, recorded: &ParsedRecording) {
     fs::remove_file(path).expect("it is there");
-    let mut recording = Recording::create(path, recorded.header.clone()).expect("it is new");
+    let mut recording = RecordingWriter::create(path, recorded.header.clone()).expect("it is new");
     for entry in &recorded.entries {
         recording.write(entry).expect("there is room");
     }
     recording.flush().expect("there is room");
 }
 
-/// The `wanted`-th of the outputs that fit, and its place among all.
+/// Returns the `wanted`-th matching output and its index among all outputs.
 fn nth_output<'a, T>(
-    recorded: &'a mut Recorded,
+    recorded: &'a mut ParsedRecording,
     wanted: usize,
     fits: impl Fn(&'a mut Output) -> Option<T>,
 ) -> (usize, T) {
@@ -119,9 +119,9 @@ fn nth_output<'a, T>(
     fitting.next().expect("there are as many of them")
 }
 
-/// The control of the test above: a byte is enough.
+/// Negative control for the previous test: a single changed byte is detected.
 #[test]
-fn a_changed_byte_of_an_output_is_found() {
+fn changed_output_byte_is_detected() {
     let (stage, path) = recorded();
     let mut tape = read(&path).expect("it was just written");
     let (place, byte) = nth_output(&mut tape, 7, |output| match output {
@@ -139,9 +139,9 @@ fn a_changed_byte_of_an_output_is_found() {
     }
 }
 
-/// What is missing is a difference too.
+/// A missing output counts as a divergence.
 #[test]
-fn an_output_that_is_missing_is_found() {
+fn missing_output_is_detected() {
     let (stage, path) = recorded();
     let mut tape = read(&path).expect("it was just written");
     let last = tape.entries.iter_mut().rev().find_map(|entry| match entry {
@@ -152,12 +152,15 @@ fn an_output_that_is_missing_is_found() {
     write(&path, &tape);
     let replay = stage.run(&["replay", "latest"]);
     assert_eq!(replay.code, Some(6), "{replay:?}");
-    assert!(replay.out.contains("recorded  nothing more"), "{replay:?}");
+    assert!(
+        replay.out.contains("recorded  no further output"),
+        "{replay:?}"
+    );
 }
 
-/// An input that could not have come is none that is passed over.
+/// An impossible input is reported instead of skipped.
 #[test]
-fn an_input_that_is_not_taken_is_found() {
+fn impossible_input_is_detected() {
     let (stage, path) = recorded();
     let mut tape = read(&path).expect("it was just written");
     let packet = tape.entries.iter_mut().find_map(|entry| match entry {
@@ -169,14 +172,14 @@ fn an_input_that_is_not_taken_is_found() {
     let replay = stage.run(&["replay", "latest"]);
     assert_eq!(replay.code, Some(6), "{replay:?}");
     assert!(
-        replay.out.contains("replayed  not taken: its bytes"),
+        replay.out.contains("replayed  rejected: the data"),
         "{replay:?}"
     );
 }
 
-/// A process that was killed in the middle of an entry has done everything before it.
+/// If a process was killed while writing an entry, all earlier entries still replay.
 #[test]
-fn a_recording_that_was_cut_off_replays_as_far_as_it_goes() {
+fn truncated_recording_replays_its_prefix() {
     let (stage, path) = recorded();
     let whole = stage.run(&["replay", "latest"]);
     let bytes = fs::read(&path).expect("it is there");
@@ -185,18 +188,18 @@ fn a_recording_that_was_cut_off_replays_as_far_as_it_goes() {
         let replay = stage.run(&["replay", "latest"]);
         assert_eq!(replay.code, Some(0), "{cut} bytes less: {replay:?}");
         assert!(compared(&replay) <= compared(&whole));
-        replay.err.contains("ends in the middle of an entry")
+        replay.err.contains("ends with a partial entry")
     };
     assert!(is_told(1));
     for cut in [bytes.len() / 3, bytes.len() / 2] {
-        // Real recordings differ, so a cut may fall between two entries. Then the next one does not.
+        // Recordings vary, so a truncation may fall on an entry boundary. In that case, the next offset does not.
         assert!(is_told(cut) || is_told(cut + 1), "{cut} bytes less");
     }
 }
 
-/// What was written and is not there any more is not passed over in silence, wherever it is.
+/// Corruption is reported wherever it occurs in the file.
 #[test]
-fn a_damaged_recording_is_refused() {
+fn corrupt_recording_is_rejected() {
     let (stage, path) = recorded();
     let bytes = fs::read(&path).expect("it is there");
     let step = (bytes.len() / 23).max(1);
@@ -207,24 +210,24 @@ fn a_damaged_recording_is_refused() {
         fs::write(&path, damaged).expect("there is room");
         let replay = stage.run(&["replay", "latest"]);
         assert_eq!(replay.code, Some(74), "byte {place}: {replay:?}");
-        let said = ["the recording is damaged", "this is no recording"];
+        let said = ["the recording is corrupt", "not a recording"];
         let told = said.iter().any(|said| replay.err.contains(said));
         assert!(told, "byte {place}: {replay:?}");
         assert!(!replay.err.contains("panicked"), "{replay:?}");
     }
 }
 
-/// A folder without recordings and a file of another kind are told apart from a run that was different.
+/// A directory without recordings and a file in another format are reported differently from a divergence.
 #[test]
-fn what_is_no_recording_is_refused() {
+fn non_recording_input_is_rejected() {
     let stage = Stage::new();
     stage.write("letter.txt", "Dear node,");
     stage.write("empty.recording", "");
     for (word, code, said) in [
-        ("letter.txt", 74, "no recording"),
-        ("empty.recording", 74, "cut off before its first entry"),
-        ("scenarios", 2, "there is no recording"),
-        ("nowhere", 2, "there is no such run folder or recording"),
+        ("letter.txt", 74, "not a recording"),
+        ("empty.recording", 74, "truncated before its first entry"),
+        ("scenarios", 2, "no recording of a real run"),
+        ("nowhere", 2, "no such run directory or recording"),
     ] {
         let replay = stage.run(&["replay", word]);
         assert_eq!(replay.code, Some(code), "{word}: {replay:?}");
@@ -240,7 +243,7 @@ const TELLING: &str = r#"Scenario(
     expect: ["always no_duplication"],
 )"#;
 
-/// How often something was delivered in all, in the words of the property.
+/// Returns the total number of deliveries, as reported by the property.
 fn deliveries(stage: &Stage) -> String {
     let came = stage.run(&["udp", "collect", "runs/telling/udp-1", "--json"]);
     let document: Value =
@@ -249,10 +252,10 @@ fn deliveries(stage: &Stage) -> String {
     detail.as_str().expect("it is a text").to_owned()
 }
 
-/// A process was killed after the inputs of a turn were recorded and before anything that came of them: a replay does it,
-/// and the run has not.
+/// The process is killed after it records the inputs of a loop iteration but before any outputs. A replay produces
+/// those outputs, but the original run did not.
 #[test]
-fn what_a_killed_process_has_not_said_nobody_has_heard() {
+fn unrecorded_outputs_of_killed_process_are_not_observed() {
     let stage = Stage::new();
     stage.write("telling.ron", TELLING);
     let run = stage.run(&["udp", "run", "telling.ron", "--processes"]);

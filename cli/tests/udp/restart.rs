@@ -2,7 +2,7 @@
 
 use crate::stage::Stage;
 
-/// Nothing retransmits here, so a message that is sent to a node's previous port is missed.
+/// A scenario without retransmission, so that a message sent to a node's previous port is lost.
 const RESTARTS: &str = r#"Scenario(
     name: "restarts",
     nodes: 3,

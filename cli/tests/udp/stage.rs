@@ -1,4 +1,4 @@
-//! A folder for each run, and commands that cannot go on for ever.
+//! Test helpers: a temporary directory per run, and commands with timeouts.
 
 use std::fs;
 use std::io::Read;
@@ -14,24 +14,24 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
-/// No command of these tests takes nearly as long.
+/// Timeout for commands, far above the expected duration.
 pub const LIMIT: Duration = Duration::from_secs(120);
 
-/// A folder of its own, in which the library is `scenarios/` and runs go to `runs/`.
+/// A temporary directory with the scenario library in `scenarios/` and run directories in `runs/`.
 pub struct Stage {
     folder: TempDir,
     is_portable: bool,
 }
 
-/// What came of a command.
+/// The exit code and output of a command.
 #[derive(Debug)]
-pub struct Came {
+pub struct CommandOutput {
     pub code: Option<i32>,
     pub out: String,
     pub err: String,
 }
 
-/// A command that is running. Whatever happens, it does not outlive its test.
+/// A running command that never outlives its test.
 pub struct Running {
     child: Child,
     out: Option<thread::JoinHandle<String>>,
@@ -75,8 +75,8 @@ impl Stage {
         command.stdin(Stdio::null());
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().expect("the command can be run");
-        let out = gather(child.stdout.take().expect("it is piped"));
-        let err = gather(child.stderr.take().expect("it is piped"));
+        let out = read_in_background(child.stdout.take().expect("it is piped"));
+        let err = read_in_background(child.stderr.take().expect("it is piped"));
         Running {
             child,
             out: Some(out),
@@ -84,12 +84,12 @@ impl Stage {
         }
     }
 
-    /// Runs the command to its end.
-    pub fn run<S: AsRef<str>>(&self, words: &[S]) -> Came {
+    /// Runs the command to completion.
+    pub fn run<S: AsRef<str>>(&self, words: &[S]) -> CommandOutput {
         self.start(words).end(LIMIT)
     }
 
-    /// Runs `udp run --json` with these words more: the exit code and the document of its only run.
+    /// Runs `udp run --json` with additional arguments. Returns the exit code and the JSON object of the only run.
     pub fn real<S: AsRef<str>>(&self, words: &[S]) -> (Option<i32>, Value) {
         let words = words.iter().map(AsRef::as_ref);
         let all: Vec<&str> = ["udp", "run", "--json"].into_iter().chain(words).collect();
@@ -99,9 +99,9 @@ impl Stage {
         (came.code, document["runs"][0].clone())
     }
 
-    /// The real run of this scenario that was made last: what is in its folder.
+    /// Returns a path in the run directory of the scenario's latest UDP run.
     pub fn latest(&self, name: &str) -> PathBuf {
-        scenarios::folder::latest(&self.path("runs")).join(name)
+        scenarios::run_directory::latest(&self.path("runs")).join(name)
     }
 }
 
@@ -109,7 +109,7 @@ impl Running {
     #[cfg(unix)]
     pub fn signal(&self, signal: Signal) {
         let id = i32::try_from(self.child.id()).expect("it is a small number");
-        // One that has just ended cannot be reached any more.
+        // Signaling fails if the process has just exited.
         let _ = kill_process(Pid::from_raw(id).expect("it is not zero"), signal);
     }
 
@@ -117,16 +117,16 @@ impl Running {
         self.child.try_wait().expect("it is our child").is_some()
     }
 
-    /// Waits for its end.
-    pub fn end(mut self, limit: Duration) -> Came {
+    /// Waits for the command to exit.
+    pub fn end(mut self, limit: Duration) -> CommandOutput {
         let over = until(limit, || self.is_over());
         let came = self.end_now();
         assert!(over, "still running after {limit:?}: {came:?}");
         came
     }
 
-    /// Ends it, if it is not over yet.
-    pub fn end_now(&mut self) -> Came {
+    /// Kills the command if it is still running.
+    pub fn end_now(&mut self) -> CommandOutput {
         let _ = self.child.kill();
         let code = self.child.wait().expect("it is our child").code();
         let said = |thread: Option<thread::JoinHandle<String>>| {
@@ -134,7 +134,7 @@ impl Running {
             text.unwrap_or_default()
         };
         let (out, err) = (said(self.out.take()), said(self.err.take()));
-        Came { code, out, err }
+        CommandOutput { code, out, err }
     }
 }
 
@@ -145,8 +145,8 @@ impl Drop for Running {
     }
 }
 
-/// Reads to the end, so that a command never waits for its reader.
-fn gather(mut from: impl Read + Send + 'static) -> thread::JoinHandle<String> {
+/// Reads to the end of the stream so that the command never blocks on a full pipe.
+fn read_in_background(mut from: impl Read + Send + 'static) -> thread::JoinHandle<String> {
     thread::spawn(move || {
         let mut bytes = Vec::new();
         let _ = from.read_to_end(&mut bytes);
@@ -154,10 +154,10 @@ fn gather(mut from: impl Read + Send + 'static) -> thread::JoinHandle<String> {
     })
 }
 
-/// Waits until something is so, at most for `limit`. Gives whether it is.
-pub fn until(limit: Duration, mut is_so: impl FnMut() -> bool) -> bool {
+/// Waits at most `limit` for a condition. Returns whether the condition holds.
+pub fn until(limit: Duration, mut condition: impl FnMut() -> bool) -> bool {
     let since = Instant::now();
-    while !is_so() {
+    while !condition() {
         if since.elapsed() > limit {
             return false;
         }
@@ -174,8 +174,8 @@ pub fn pause(time: Duration) {
     thread::sleep(time);
 }
 
-/// Does all of these, a few at a time: they mostly wait. What comes of them is in their order.
-pub fn side_by_side<T: Sync, R: Send>(all: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+/// Processes the items a few at a time, since they mostly wait. Returns the results in input order.
+pub fn parallel_map<T: Sync, R: Send>(all: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let next = Mutex::new(0..all.len());
     let done = Mutex::new(Vec::new());
     thread::scope(|scope| {
@@ -197,13 +197,13 @@ pub fn side_by_side<T: Sync, R: Send>(all: &[T], work: impl Fn(&T) -> R + Sync) 
     done.into_iter().map(|(_, result)| result).collect()
 }
 
-/// The folder of the scenarios that come with Stormglass.
+/// Returns the directory of the scenario library.
 pub fn library() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios")
 }
 
-/// A file of peers for so many nodes, on addresses of this host that nobody else uses: a port that is free for a moment
-/// could be given to somebody else while its node is down.
+/// Returns a peers file for `nodes` nodes, with local addresses that no other test uses. Otherwise, another process
+/// could take a node's port while the node is down.
 pub fn loopback(cluster: &str, nodes: u32) -> String {
     static NEXT: AtomicU32 = AtomicU32::new(1);
     let number = std::process::id() % 60_000 * 250 + NEXT.fetch_add(1, Ordering::Relaxed);

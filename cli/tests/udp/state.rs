@@ -1,11 +1,11 @@
-//! What a node must not forget, who it is and who the others are: a mistake in any of it is told, and nothing begins.
+//! Checks that a node reports an error and does not start if its persistent state, identity or peer list is invalid.
 
 use std::fs;
 use std::path::PathBuf;
 
-use crate::stage::{Came, Stage, loopback};
+use crate::stage::{CommandOutput, Stage, loopback};
 
-/// A short one.
+/// A short scenario.
 const BRIEF: &str = r#"Scenario(
     name: "brief",
     nodes: 3,
@@ -27,7 +27,7 @@ impl Node {
         Node { stage }
     }
 
-    /// One that has run, and whose state is in `state.redb`.
+    /// Returns a node that has run once and has its state in `state.redb`.
     fn with_state() -> Node {
         let node = Node::new();
         let came = node.run(&["--fresh"]);
@@ -39,8 +39,8 @@ impl Node {
         self.stage.path("state.redb")
     }
 
-    /// Runs node 0, or whichever is named.
-    fn run(&self, more: &[&str]) -> Came {
+    /// Runs node 0, unless the arguments select another node.
+    fn run(&self, more: &[&str]) -> CommandOutput {
         let mut words = vec!["udp", "node", "-o", "out"];
         for (flag, value) in [
             ("--peers", "peers.ron"),
@@ -58,7 +58,7 @@ impl Node {
         self.stage.run(&words)
     }
 
-    /// It does not run with these words: it ends with `code` and says this.
+    /// Asserts that the node exits with `code` for these arguments and prints the given strings.
     fn refuses(&self, more: &[&str], code: i32, said: &[&str]) {
         let came = self.run(more);
         assert_eq!(came.code, Some(code), "{more:?}: {came:?}");
@@ -70,9 +70,9 @@ impl Node {
     }
 }
 
-/// A node that has forgotten is worse than one that does not run.
+/// Refusing to start is safer than running with lost state.
 #[test]
-fn state_that_is_missing_or_there_already_is_told() {
+fn missing_or_existing_state_is_reported() {
     let node = Node::new();
     node.refuses(&[], 74, &["state.redb", "no stable storage", "--fresh"]);
     assert!(!node.state().exists(), "none was made");
@@ -85,52 +85,52 @@ fn state_that_is_missing_or_there_already_is_told() {
     assert_eq!(came.code, Some(0), "{came:?}");
 }
 
-/// Wherever it was cut, and whatever it was replaced by.
+/// Covers state files that are truncated at various offsets or replaced by other content.
 #[test]
-fn state_that_is_damaged_is_told() {
+fn corrupt_state_is_rejected() {
     let node = Node::with_state();
     let whole = fs::read(node.state()).expect("it was made");
     let cuts = [0, 1, 100, 4_096, whole.len() / 2, whole.len() - 1];
     for cut in cuts {
         fs::write(node.state(), &whole[..cut]).expect("there is room");
-        node.refuses(&[], 74, &["state.redb", "is damaged", "from a copy"]);
+        node.refuses(&[], 74, &["state.redb", "is corrupt", "from a backup"]);
         let found = fs::read(node.state()).expect("it is there");
         assert_eq!(found, &whole[..cut], "it stays as it was found");
     }
     fs::write(node.state(), vec![b'x'; whole.len()]).expect("there is room");
-    node.refuses(&[], 74, &["state.redb", "is damaged", "no database"]);
+    node.refuses(&[], 74, &["state.redb", "is corrupt", "not a database"]);
     fs::write(node.state(), whole).expect("there is room");
     let came = node.run(&[]);
     assert_eq!(came.code, Some(0), "{came:?}");
 }
 
-/// What another node, another cluster or another protocol has written means something else.
+/// State written by another node, cluster or protocol is rejected.
 #[test]
-fn state_of_somebody_else_is_told() {
+fn foreign_state_is_rejected() {
     let node = Node::with_state();
     node.refuses(
         &["--id", "1"],
         74,
-        &["another set of nodes", "`n0`", "`n1`"],
+        &["different set of nodes", "`n0`", "`n1`"],
     );
     node.stage.write("others.ron", &loopback("others", 3));
     node.refuses(
         &["--peers", "others.ron"],
         74,
-        &["another cluster", "`brief`", "`others`"],
+        &["different cluster", "`brief`", "`others`"],
     );
     let other = BRIEF.replace("LoggedLink", "PerfectLink");
     node.stage.write("other-brief.ron", &other);
     node.refuses(
         &["other-brief.ron"],
         74,
-        &["another program", "PerfectLink"],
+        &["different program", "PerfectLink"],
     );
 }
 
-/// Two processes of one node would both be right.
+/// Two processes must not run as the same node.
 #[test]
-fn a_node_that_runs_already_is_told() {
+fn second_instance_of_a_node_is_rejected() {
     let node = Node::new();
     let long = BRIEF.replace("50ms", "60s");
     node.stage.write("long-brief.ron", &long);
@@ -153,26 +153,26 @@ fn a_node_that_runs_already_is_told() {
     let recording = node.stage.path("out/n0-0.recording");
     assert!(crate::stage::until(crate::stage::LIMIT, || recording.exists()));
     node.refuses(&[], 74, &["127.", ":4000", "in use"]);
-    // The same state at another address.
+    // Use the same state file with a different address.
     node.stage.write("elsewhere.ron", &loopback("brief", 3));
     node.refuses(
         &["--peers", "elsewhere.ron"],
         74,
-        &["state.redb", "another program has this open"],
+        &["state.redb", "locked by another process"],
     );
     drop(running);
 }
 
-/// Who is where has to be right before anybody is sent anything.
+/// Peer addresses are validated before any message is sent.
 #[test]
-fn peers_that_make_no_sense_are_told() {
+fn invalid_peers_are_rejected() {
     let node = Node::new();
     let fresh = |peers: &'static str| ["--fresh", "--peers", peers];
     node.refuses(&fresh("nowhere.ron"), 2, &["nowhere.ron", "(os error 2)"]);
     node.stage.write("words.ron", "peers: everybody");
     node.refuses(&fresh("words.ron"), 2, &["words.ron:1:"]);
     node.stage.write("two.ron", &loopback("brief", 2));
-    node.refuses(&fresh("two.ron"), 2, &["two.ron has 2 peers", "3 nodes"]);
+    node.refuses(&fresh("two.ron"), 2, &["two.ron lists 2 peers", "3 nodes"]);
     let peers = [0, 1, 2].map(|id| format!(r#"(id: {id}, address: "127.0.0.1:4000")"#));
     let same = format!(r#"(cluster: "brief", peers: [{}])"#, peers.join(", "));
     node.stage.write("same.ron", &same);
@@ -182,23 +182,23 @@ fn peers_that_make_no_sense_are_told() {
     assert!(!node.state().exists(), "none of them began");
 }
 
-/// A key is what a node is known by.
+/// A node is identified by its key.
 #[test]
-fn keys_of_others_are_told() {
+fn wrong_keys_are_rejected() {
     let node = Node::new();
     let came = node
         .stage
-        .run(&["keygen", "keys", "--nodes", "3", "--cluster", "brief"]);
+        .run(&["keygen", "keys", "--count", "3", "--cluster", "brief"]);
     assert_eq!(came.code, Some(0), "{came:?}");
     let came = node
         .stage
-        .run(&["keygen", "other", "--nodes", "3", "--cluster", "brief"]);
+        .run(&["keygen", "other", "--count", "3", "--cluster", "brief"]);
     assert_eq!(came.code, Some(0), "{came:?}");
     let with = |key: &'static str| ["--fresh", "--peers", "keys/peers.ron", "--key", key];
     node.refuses(
         &with("keys/node-1.key"),
         2,
-        &["the key of n1", "this is n0"],
+        &["belongs to n1", "this node is n0"],
     );
     node.refuses(
         &with("other/node-0.key"),
@@ -220,7 +220,7 @@ fn keys_of_others_are_told() {
         node.refuses(
             &with("keys/node-0.key"),
             2,
-            &["can read this key", "chmod 600"],
+            &["readable by other users", "chmod 600"],
         );
     }
     assert!(!node.state().exists(), "none of them began");

@@ -1,8 +1,8 @@
-//! What a process finds when it wakes from a pause: the same over real sockets as in a simulation.
+//! Checks that a process resumes from a pause in the same way over UDP as in a simulation.
 
 use crate::stage::Stage;
 
-/// Node 0 sleeps for longer than it waits for a heartbeat.
+/// A scenario that pauses node 0 for longer than its heartbeat timeout.
 const SLEEPER: &str = r#"Scenario(
     name: "sleeper",
     nodes: 3,
@@ -16,10 +16,10 @@ const SLEEPER: &str = r#"Scenario(
     },
 )"#;
 
-/// In order, heartbeats that have waited are heard before their silence counts. With the timers first it suspects the others, who were
-/// well.
+/// In arrival order, the queued heartbeats are handled before the timeout. With timers first, the node falsely suspects
+/// the others.
 #[test]
-fn a_process_that_wakes_finds_what_has_waited() {
+fn resumed_process_handles_queued_inputs() {
     let variants: [(&[&str], i32); 2] = [(&[], 0), (&["--variant", "timers-first"], 1)];
     for apart in [&[][..], &["--processes"]] {
         for (variant, code) in variants {

@@ -1,8 +1,11 @@
-//! What protocols offer each other, and what is promised of it: the abstractions of the literature.
+//! The standard abstractions of distributed computing: their interfaces and their properties.
 //!
-//! Each family has a [port](sim_core::kernel::port), through which its protocols are asked and answer, and the properties that judge
-//! whatever offers this port. How a promise is kept stands in the crate `protocols`: nothing here knows a protocol above links. [`link`] is what all of them stand on, and [`byzantine`] what may become of a process.
-//! Nothing here knows a driver: the crate is `no_std`.
+//! Each abstraction has a [port](sim_core::kernel::port), which defines its requests and indications, and property
+//! checkers that apply to every implementation of that port. The implementations are in the `protocols` crate. This
+//! crate implements only the layers below them: point-to-point links in [`link`], and Byzantine behavior in
+//! [`byzantine`].
+//!
+//! The crate is `no_std` and does not depend on a driver.
 
 #![no_std]
 #![forbid(unsafe_code)]
@@ -10,8 +13,6 @@
 extern crate alloc;
 
 pub mod atomic_commit;
-#[cfg(test)]
-mod broken;
 pub mod byzantine;
 pub mod clock;
 pub mod consensus;
@@ -28,3 +29,5 @@ pub mod rpc;
 pub mod saga;
 pub mod seen;
 pub mod signature;
+#[cfg(test)]
+mod test_support;

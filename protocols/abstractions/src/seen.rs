@@ -1,4 +1,4 @@
-//! A set of message names in bounded memory: a watermark for each origin, and the gaps above it.
+//! A compact set of message IDs for duplicate detection.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -6,209 +6,217 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::id::{MsgId, NodeId};
 
-/// Which messages have been seen.
+/// A set of message IDs, stored per origin as a watermark plus the sequence numbers above it.
 ///
-/// As long as the messages of an origin come in order, or nearly so, it takes a few words an origin, however many there
-/// were; what arrives above a gap is kept one by one until the gap closes. An origin from which nothing has come takes
-/// nothing. An origin that counts anew in each of its lives is another `K` in each.
+/// If an origin's messages arrive mostly in order, the set needs a few words for that origin, regardless of the number
+/// of messages. Sequence numbers above a gap are stored individually until the gap closes. Origins with no messages use
+/// no memory.
+///
+/// If an origin resets its sequence numbers when it restarts, include the incarnation in the key type `K`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Seen<K = NodeId>(Origins<K>);
+pub struct SeenSet<K = NodeId>(Repr<K>);
 
-/// Of a million processes most hear of one origin only, in order: that takes no heap.
+/// The representation of the set. In large simulations, most processes receive messages in order from a single origin,
+/// so that case does not allocate.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-enum Origins<K> {
-    /// The one origin so far, if there is any: all its numbers below this have been seen, and no others.
+enum Repr<K> {
+    /// At most one origin, and its watermark. The set contains exactly the sequence numbers below the watermark.
     One(Option<K>, u32),
-    /// Several origins, or one with a gap. Boxed, so that whoever needs none of it pays a word.
+    /// Several origins, or one origin with a gap. Boxed to keep the enum small.
     Many(Box<Many<K>>),
 }
 
-/// Sorted by origin.
+/// Per-origin state, sorted by origin.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct Many<K>(Vec<Origin<K>>);
+struct Many<K>(Vec<OriginState<K>>);
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct Origin<K> {
+struct OriginState<K> {
     origin: K,
-    /// All numbers below this have been seen.
-    below: u32,
-    /// Seen numbers above it, sorted.
-    above: Vec<u32>,
+    /// The lowest sequence number that is not in the set.
+    watermark: u32,
+    /// The sequence numbers in the set that are above the watermark, sorted.
+    out_of_order: Vec<u32>,
 }
 
-impl<K> Default for Seen<K> {
+impl<K> Default for SeenSet<K> {
     fn default() -> Self {
-        Seen(Origins::One(None, 0))
+        SeenSet(Repr::One(None, 0))
     }
 }
 
-impl Seen {
-    /// Puts a name in; true if it was not there yet.
+impl SeenSet {
+    /// Inserts a message ID. Returns `true` if it was not already present.
     #[inline]
     pub fn insert(&mut self, id: MsgId) -> bool {
         self.insert_from(id.origin, id.seq)
     }
 
-    /// Is a name in it? The last number always is, as nobody counts as far.
+    /// Returns whether the set contains `id`. The reserved sequence number `u32::MAX` always counts as present.
     #[must_use]
     pub fn contains(&self, id: MsgId) -> bool {
         self.contains_from(id.origin, id.seq)
     }
 }
 
-impl<K: Copy + Ord> Seen<K> {
-    /// The empty set.
+impl<K: Copy + Ord> SeenSet<K> {
+    /// Creates an empty set.
     #[must_use]
     pub const fn new() -> Self {
-        Seen(Origins::One(None, 0))
+        SeenSet(Repr::One(None, 0))
     }
 
-    /// Is number `seq` of an origin in it? The last number always is.
+    /// Returns whether the set contains sequence number `seq` of `origin`. The reserved value `u32::MAX` always counts
+    /// as present.
     #[must_use]
     pub fn contains_from(&self, origin: K, seq: u32) -> bool {
         seq == u32::MAX
             || match &self.0 {
-                Origins::One(known, below) => *known == Some(origin) && seq < *below,
-                Origins::Many(many) => {
+                Repr::One(entry, watermark) => *entry == Some(origin) && seq < *watermark,
+                Repr::Many(many) => {
                     let Many(origins) = &**many;
-                    let place = origins.binary_search_by_key(&origin, |known| known.origin);
-                    place.is_ok_and(|place| origins[place].contains(seq))
+                    let index = origins.binary_search_by_key(&origin, |entry| entry.origin);
+                    index.is_ok_and(|index| origins[index].contains(seq))
                 }
             }
     }
 
-    /// Puts number `seq` of an origin in; true if it was not there yet.
+    /// Inserts sequence number `seq` of `origin`. Returns `true` if it was not already present.
     #[inline]
     pub fn insert_from(&mut self, origin: K, seq: u32) -> bool {
-        match self.insert_in_order(origin, seq) {
-            Some(new) => new,
-            None => self.insert_anywhere(origin, seq),
+        match self.try_insert_fast(origin, seq) {
+            Some(inserted) => inserted,
+            None => self.insert_slow(origin, seq),
         }
     }
 
-    /// Apart, so that the common case is small enough to be compiled into its callers.
+    /// Inserts in the general case. This is a separate function so that the fast path is small enough to inline.
     #[inline(never)]
-    fn insert_anywhere(&mut self, origin: K, seq: u32) -> bool {
+    fn insert_slow(&mut self, origin: K, seq: u32) -> bool {
         if seq == u32::MAX {
-            return false; // Nobody counts as far: nothing is to be known of who says so.
+            return false; // No correct process reaches this number, so do not create state for the origin.
         }
-        let new = self.of(origin).insert(seq);
-        self.settle();
-        new
+        let inserted = self.origin_mut(origin).insert(seq);
+        self.normalize();
+        inserted
     }
 
-    /// The same, where the shortest form says enough; else it does nothing.
+    /// Inserts if the single-origin representation suffices. Otherwise returns `None` and leaves the set unchanged.
     #[inline]
-    fn insert_in_order(&mut self, origin: K, seq: u32) -> Option<bool> {
+    fn try_insert_fast(&mut self, origin: K, seq: u32) -> Option<bool> {
         match &mut self.0 {
-            Origins::One(Some(known), below) if *known == origin && seq < *below => Some(false),
-            Origins::One(Some(known), below)
-                if *known == origin && seq == *below && seq < u32::MAX =>
+            Repr::One(Some(entry), watermark) if *entry == origin && seq < *watermark => {
+                Some(false)
+            }
+            Repr::One(Some(entry), watermark)
+                if *entry == origin && seq == *watermark && seq < u32::MAX =>
             {
-                *below += 1;
+                *watermark += 1;
                 Some(true)
             }
-            Origins::One(known @ None, below) if seq == 0 => {
-                (*known, *below) = (Some(origin), 1);
+            Repr::One(entry @ None, watermark) if seq == 0 => {
+                (*entry, *watermark) = (Some(origin), 1);
                 Some(true)
             }
             _ => None,
         }
     }
 
-    /// Back to the shortest form, as soon as it says all: what is equal has one form, however it came about.
-    fn settle(&mut self) {
-        if let Origins::Many(many) = &self.0
+    /// Switches back to the single-origin representation if possible, so that equal sets compare equal.
+    fn normalize(&mut self) {
+        if let Repr::Many(many) = &self.0
             && let [only] = &many.0[..]
-            && only.above.is_empty()
+            && only.out_of_order.is_empty()
         {
-            let known = (only.below > 0).then_some(only.origin);
-            self.0 = Origins::One(known, only.below);
+            let entry = (only.watermark > 0).then_some(only.origin);
+            self.0 = Repr::One(entry, only.watermark);
         }
     }
 
-    /// As [`Seen::insert_from`], but keeps at most `above_max` numbers of an origin above a gap: one more, and the oldest
-    /// gap closes as if its numbers had been seen. So memory is bounded where messages get lost for good.
-    pub fn insert_bounded(&mut self, origin: K, seq: u32, above_max: usize) -> bool {
-        if let Some(new) = self.insert_in_order(origin, seq) {
-            return new;
+    /// Inserts like [`SeenSet::insert_from`], but keeps at most `max_out_of_order` sequence numbers above the origin's
+    /// watermark. Beyond that limit, the oldest gap is closed and its sequence numbers count as seen. This bounds
+    /// memory when messages are lost permanently.
+    pub fn insert_bounded(&mut self, origin: K, seq: u32, max_out_of_order: usize) -> bool {
+        if let Some(inserted) = self.try_insert_fast(origin, seq) {
+            return inserted;
         }
         if seq == u32::MAX {
             return false;
         }
-        let known = self.of(origin);
-        let new = known.insert(seq);
-        if known.above.len() > above_max {
-            known.below = known.above.remove(0) + 1;
-            known.close();
+        let entry = self.origin_mut(origin);
+        let inserted = entry.insert(seq);
+        if entry.out_of_order.len() > max_out_of_order {
+            entry.watermark = entry.out_of_order.remove(0) + 1;
+            entry.advance_watermark();
         }
-        self.settle();
-        new
+        self.normalize();
+        inserted
     }
 
-    /// What is known of an origin, among others.
-    fn of(&mut self, origin: K) -> &mut Origin<K> {
-        if let Origins::One(known, below) = &self.0 {
-            let below = *below;
-            let known = known.map(|origin| Origin {
+    /// Returns the state of `origin`, creating it if necessary. Switches to the multi-origin representation.
+    fn origin_mut(&mut self, origin: K) -> &mut OriginState<K> {
+        if let Repr::One(entry, watermark) = &self.0 {
+            let watermark = *watermark;
+            let entry = entry.map(|origin| OriginState {
                 origin,
-                below,
-                above: Vec::new(),
+                watermark,
+                out_of_order: Vec::new(),
             });
-            self.0 = Origins::Many(Box::new(Many(known.into_iter().collect())));
+            self.0 = Repr::Many(Box::new(Many(entry.into_iter().collect())));
         }
-        let Origins::Many(many) = &mut self.0 else {
-            unreachable!("it has just been made so")
+        let Repr::Many(many) = &mut self.0 else {
+            unreachable!("the set was just converted to the multi-origin representation")
         };
         let Many(origins) = &mut **many;
-        let place = match origins.binary_search_by_key(&origin, |known| known.origin) {
-            Ok(place) => place,
-            Err(place) => {
-                let new = Origin {
+        let index = match origins.binary_search_by_key(&origin, |entry| entry.origin) {
+            Ok(index) => index,
+            Err(index) => {
+                let inserted = OriginState {
                     origin,
-                    below: 0,
-                    above: Vec::new(),
+                    watermark: 0,
+                    out_of_order: Vec::new(),
                 };
-                origins.insert(place, new);
-                place
+                origins.insert(index, inserted);
+                index
             }
         };
-        &mut origins[place]
+        &mut origins[index]
     }
 }
 
-impl<K> Origin<K> {
+impl<K> OriginState<K> {
     fn contains(&self, seq: u32) -> bool {
-        seq < self.below || self.above.binary_search(&seq).is_ok()
+        seq < self.watermark || self.out_of_order.binary_search(&seq).is_ok()
     }
 
     fn insert(&mut self, seq: u32) -> bool {
-        // Nobody counts as far as the last number: who sends it lies, and it would have no number above it.
-        if seq < self.below || seq == u32::MAX {
+        // Only a Byzantine process sends `u32::MAX`, and accepting it could overflow the watermark.
+        if seq < self.watermark || seq == u32::MAX {
             return false;
         }
-        if seq > self.below {
-            let Err(place) = self.above.binary_search(&seq) else {
+        if seq > self.watermark {
+            let Err(index) = self.out_of_order.binary_search(&seq) else {
                 return false;
             };
-            self.above.insert(place, seq);
+            self.out_of_order.insert(index, seq);
             return true;
         }
-        self.below += 1;
-        self.close();
+        self.watermark += 1;
+        self.advance_watermark();
         true
     }
 
-    /// Takes in what lies right above `below`.
-    fn close(&mut self) {
-        let closed = self
-            .above
+    /// Advances the watermark past consecutive sequence numbers.
+    fn advance_watermark(&mut self) {
+        let consecutive = self
+            .out_of_order
             .iter()
-            .zip(self.below..)
+            .zip(self.watermark..)
             .take_while(|(seen, next)| **seen == *next)
             .count();
-        self.above.drain(..closed);
-        self.below += u32::try_from(closed).expect("a gap is shorter than the numbers");
+        self.out_of_order.drain(..consecutive);
+        self.watermark +=
+            u32::try_from(consecutive).expect("the count of sequence numbers fits in u32");
     }
 }
 
@@ -217,8 +225,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn remembers_in_any_order_and_forgets_gaps_that_close() {
-        let mut seen = Seen::new();
+    fn out_of_order_inserts_advance_watermark() {
+        let mut seen = SeenSet::new();
         let id = |origin, seq| MsgId {
             origin: NodeId(origin),
             seq,
@@ -227,17 +235,17 @@ mod tests {
             assert!(!seen.contains(id(1, seq)));
             assert!(seen.insert(id(1, seq)), "{seq} is new");
             assert!(seen.contains(id(1, seq)));
-            assert!(!seen.insert(id(1, seq)), "{seq} is known");
+            assert!(!seen.insert(id(1, seq)), "{seq} is a duplicate");
         }
-        assert!(seen.insert(id(0, 0)), "another origin");
-        let known = seen.of(NodeId(1));
-        assert_eq!((known.below, &known.above[..]), (4, &[5][..]));
+        assert!(seen.insert(id(0, 0)), "origins are independent");
+        let entry = seen.origin_mut(NodeId(1));
+        assert_eq!((entry.watermark, &entry.out_of_order[..]), (4, &[5][..]));
     }
 
-    /// The shortest form, for one origin in order, says what the long one says.
+    /// The single-origin representation behaves like the general one.
     #[test]
-    fn one_origin_in_order_takes_no_heap() {
-        let mut seen = Seen::new();
+    fn single_in_order_origin_does_not_allocate() {
+        let mut seen = SeenSet::new();
         let id = |origin, seq| MsgId {
             origin: NodeId(origin),
             seq,
@@ -246,64 +254,70 @@ mod tests {
             assert!(!seen.contains(id(7, seq)) && seen.insert(id(7, seq)));
             assert!(seen.contains(id(7, seq)) && !seen.insert(id(7, seq)));
         }
-        assert_eq!(seen.0, Origins::One(Some(NodeId(7)), 3));
+        assert_eq!(seen.0, Repr::One(Some(NodeId(7)), 3));
         assert!(!seen.contains(id(1, 0)) && !seen.insert(id(7, u32::MAX)));
         assert!(seen.insert(id(7, 4)) && seen.insert(id(1, 0)));
-        let known = [id(7, 2), id(7, 4), id(1, 0)];
+        let entry = [id(7, 2), id(7, 4), id(1, 0)];
         assert!(
-            known
+            entry
                 .iter()
                 .all(|id| seen.contains(*id) && !seen.insert(*id))
         );
         assert!(!seen.contains(id(7, 3)) && seen.insert(id(7, 3)));
-        assert_eq!(seen.of(NodeId(7)).below, 5);
+        assert_eq!(seen.origin_mut(NodeId(7)).watermark, 5);
     }
 
-    /// States of protocols are compared: a set has one form, however it came about.
+    /// Protocol states are compared for equality, so each set needs a canonical representation.
     #[test]
-    fn equal_sets_are_equal_whatever_the_order() {
-        let of = |numbers: &[u32]| {
-            let mut seen = Seen::<NodeId>::new();
+    fn equality_ignores_insertion_order() {
+        let set_of = |numbers: &[u32]| {
+            let mut seen = SeenSet::<NodeId>::new();
             for seq in numbers {
                 seen.insert_from(NodeId(7), *seq);
             }
             seen
         };
-        assert_eq!(of(&[0, 1, 2]), of(&[2, 0, 1]));
-        assert_eq!(of(&[0, 1, u32::MAX]), of(&[1, 0]));
-        assert_eq!(of(&[u32::MAX]), Seen::new());
-        assert_ne!(of(&[0, 2]), of(&[0, 1]));
+        assert_eq!(set_of(&[0, 1, 2]), set_of(&[2, 0, 1]));
+        assert_eq!(set_of(&[0, 1, u32::MAX]), set_of(&[1, 0]));
+        assert_eq!(set_of(&[u32::MAX]), SeenSet::new());
+        assert_ne!(set_of(&[0, 2]), set_of(&[0, 1]));
     }
 
-    /// Numbers that never come must not be waited for without end.
+    /// A lost message must not block the watermark forever.
     #[test]
-    fn gives_up_the_oldest_gap_where_memory_is_bounded() {
-        let mut seen = Seen::new();
+    fn bounded_insert_closes_oldest_gap() {
+        let mut seen = SeenSet::new();
         for seq in [0, 2, 4, 5] {
             assert!(seen.insert_bounded(NodeId(7), seq, 3));
         }
-        assert_eq!(seen.of(NodeId(7)).above, [2, 4, 5]);
+        assert_eq!(seen.origin_mut(NodeId(7)).out_of_order, [2, 4, 5]);
         assert!(
             seen.insert_bounded(NodeId(7), 8, 3),
-            "a fourth: 1 is given up"
+            "a fourth out-of-order number closes the gap at 1"
         );
-        let known = seen.of(NodeId(7));
-        assert_eq!((known.below, &known.above[..]), (3, &[4, 5, 8][..]));
-        assert!(!seen.insert_bounded(NodeId(7), 1, 3), "it counts as seen");
+        let entry = seen.origin_mut(NodeId(7));
+        assert_eq!(
+            (entry.watermark, &entry.out_of_order[..]),
+            (3, &[4, 5, 8][..])
+        );
+        assert!(
+            !seen.insert_bounded(NodeId(7), 1, 3),
+            "1 now counts as seen"
+        );
         assert!(seen.insert_bounded(NodeId(7), 3, 3));
-        let known = seen.of(NodeId(7));
-        assert_eq!((known.below, &known.above[..]), (6, &[8][..]));
+        let entry = seen.origin_mut(NodeId(7));
+        assert_eq!((entry.watermark, &entry.out_of_order[..]), (6, &[8][..]));
     }
 
-    /// Numbers come from the network, and no number may stop the program.
+    /// Sequence numbers are untrusted input and must never cause a panic.
     #[test]
-    fn the_highest_numbers_do_no_harm() {
-        let mut seen = Seen::new();
+    fn largest_sequence_numbers_do_not_overflow() {
+        let mut seen = SeenSet::new();
         for seq in (u32::MAX - 3..=u32::MAX).rev() {
-            let new = seq < u32::MAX;
-            assert_eq!(seen.insert_bounded(NodeId(0), seq, 2), new, "{seq}");
+            let inserted = seq < u32::MAX;
+            assert_eq!(seen.insert_bounded(NodeId(0), seq, 2), inserted, "{seq}");
             assert!(!seen.insert_bounded(NodeId(0), seq, 2), "{seq}");
         }
-        assert_eq!(seen.of(NodeId(0)).below, u32::MAX);
+        assert_eq!(seen.origin_mut(NodeId(0)).watermark, u32::MAX);
     }
 }

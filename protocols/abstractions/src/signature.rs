@@ -1,15 +1,15 @@
-//! Signatures: what one process alone can say, and everybody can check.
+//! Digital signatures (Cachin, Guerraoui and Rodrigues, §2.3.4).
 //!
-//! Source: Cachin, Guerraoui, Rodrigues, 2.3.4 (digital signatures); RFC 8032 (Ed25519). Two schemes with one interface:
+//! Two schemes share one interface:
 //!
-//! * `Ed25519` is the real one. It is deterministic, so runs repeat.
-//! * `Symbolic` stands for one in simulations, and is much faster: an HMAC with a key of the signer, which whoever checks has
-//!   too. That makes it no signature against an adversary who computes. Against those of
-//!   [`byzantine`](crate::byzantine) it is as good as one: they alter, repeat, split and withhold the bytes of messages and
-//!   hold no key, so a code that they come up with is genuine with probability 2⁻¹²⁸.
+//! * `Ed25519` (RFC 8032) is a real signature scheme. It is deterministic, so runs are reproducible.
+//! * `Symbolic` is a much faster substitute for simulations: an HMAC under the signer's key. Verifiers hold that key
+//!   too, so the scheme is not secure against a real attacker. It is sufficient for the [`byzantine`](crate::byzantine)
+//!   behaviors, which have no keys and only alter, replay, equivocate on or withhold messages. They forge a valid tag
+//!   with probability 2⁻¹²⁸.
 //!
-//! With either, a traitor's honest code signs what it would sign anyway: the shipped behaviours never sign two statements of
-//! which the algorithm allows one.
+//! With both schemes, a Byzantine node signs only the statements that the correct algorithm would sign. The built-in
+//! behaviors never sign two conflicting statements.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -23,108 +23,118 @@ use sha2::Sha256;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::wire::encode;
 
-/// How statements are signed.
+/// A signature scheme.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Scheme {
-    /// By a code that stands for a signature, in simulations.
+pub enum SignatureScheme {
+    /// An HMAC that substitutes for a signature in simulations.
     Symbolic,
-    /// By Ed25519.
+    /// Ed25519 (RFC 8032).
     Ed25519,
 }
 
-/// A signature, as it goes over the wire.
+/// A signature in its wire format.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Signature {
-    /// A code with the signer's key.
+    /// An HMAC under the signer's key, truncated to 128 bits.
     Symbolic([u8; 16]),
-    /// The two halves of RFC 8032: R and S.
+    /// The `R` and `S` components of an Ed25519 signature (RFC 8032).
     Ed25519([u8; 32], [u8; 32]),
 }
 
-/// The keys with which the processes of a cluster sign and check.
+/// The keys that the processes of a cluster use to sign and verify statements.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Signatures {
-    keys: Keys,
+pub struct SignatureKeys {
+    keys: KeySource,
 }
 
 #[derive(Clone, PartialEq, Eq)]
-enum Keys {
-    /// All keys follow from a secret of the dealer.
-    Dealt { scheme: Scheme, secret: [u8; 32] },
-    /// The secret key of this process, and the public ones of all by number, sorted.
-    Agreed {
-        own: [u8; 32],
-        public: Arc<[(NodeId, [u8; 32])]>,
+enum KeySource {
+    /// All keys are derived from the secret of a trusted dealer.
+    Derived {
+        scheme: SignatureScheme,
+        secret: [u8; 32],
+    },
+    /// This process's secret key, and the public keys of all processes, sorted by node ID.
+    Explicit {
+        secret_key: [u8; 32],
+        public_keys: Arc<[(NodeId, [u8; 32])]>,
     },
 }
 
-/// Without the secrets.
-impl fmt::Debug for Signatures {
+/// Omits the secret keys.
+impl fmt::Debug for SignatureKeys {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.keys {
-            Keys::Dealt { scheme, .. } => write!(f, "Signatures({scheme:?}, ..)"),
-            Keys::Agreed { .. } => f.write_str("Signatures(agreed, ..)"),
+            KeySource::Derived { scheme, .. } => write!(f, "Signatures({scheme:?}, ..)"),
+            KeySource::Explicit { .. } => f.write_str("Signatures(agreed, ..)"),
         }
     }
 }
 
-/// Of what is public alone: equal keys have equal hashes, and no hash tells of a secret.
-impl Hash for Signatures {
+/// Hashes only public data, so the hash reveals nothing about the secret keys.
+impl Hash for SignatureKeys {
     fn hash<H: Hasher>(&self, state: &mut H) {
         match &self.keys {
-            Keys::Dealt { scheme, .. } => scheme.hash(state),
-            Keys::Agreed { public, .. } => public.hash(state),
+            KeySource::Derived { scheme, .. } => scheme.hash(state),
+            KeySource::Explicit { public_keys, .. } => public_keys.hash(state),
         }
     }
 }
 
-impl Signatures {
-    /// Keys that a trusted dealer makes of one `secret`: for simulations, in which the secret stays, in spirit, with the
-    /// driver that deals. Whoever knows it can sign for everybody.
+impl SignatureKeys {
+    /// Derives the keys of all processes from the `secret` of a trusted dealer.
+    ///
+    /// Use this only in simulations, where the driver acts as the dealer. Any holder of the secret can sign as any
+    /// process.
     #[must_use]
-    pub const fn dealt(scheme: Scheme, secret: [u8; 32]) -> Signatures {
-        Signatures {
-            keys: Keys::Dealt { scheme, secret },
+    pub const fn from_dealer_secret(scheme: SignatureScheme, secret: [u8; 32]) -> SignatureKeys {
+        SignatureKeys {
+            keys: KeySource::Derived { scheme, secret },
         }
     }
 
-    /// Ed25519 with the secret key of this process and the public keys of all: for a real cluster. What is signed by a
-    /// process that is not among them is not valid.
+    /// Creates Ed25519 keys for a real cluster from this process's secret key and the public keys of all processes.
+    /// Signatures of unlisted processes fail verification.
     #[must_use]
-    pub fn of_keys(
-        own: [u8; 32],
-        public: impl IntoIterator<Item = (NodeId, [u8; 32])>,
-    ) -> Signatures {
-        let mut public: Vec<_> = public.into_iter().collect();
-        public.sort_by_key(|(node, _)| *node);
-        let public = public.into();
-        Signatures {
-            keys: Keys::Agreed { own, public },
+    pub fn from_keys(
+        secret_key: [u8; 32],
+        public_keys: impl IntoIterator<Item = (NodeId, [u8; 32])>,
+    ) -> SignatureKeys {
+        let mut public_keys: Vec<_> = public_keys.into_iter().collect();
+        public_keys.sort_by_key(|(node, _)| *node);
+        let public_keys = public_keys.into();
+        SignatureKeys {
+            keys: KeySource::Explicit {
+                secret_key,
+                public_keys,
+            },
         }
     }
 
-    /// The public key that belongs to a secret one: to be told to the others.
+    /// Returns the Ed25519 public key for a secret key, for distribution to the other processes.
     #[must_use]
-    pub fn public_key(own: &[u8; 32]) -> [u8; 32] {
-        SigningKey::from_bytes(own).verifying_key().to_bytes()
+    pub fn public_key(secret_key: &[u8; 32]) -> [u8; 32] {
+        SigningKey::from_bytes(secret_key)
+            .verifying_key()
+            .to_bytes()
     }
 
-    /// What process `me` signs.
+    /// Signs `statement` as process `me`.
     #[must_use]
     pub fn sign<T: Serialize>(&self, me: NodeId, statement: &T) -> Signature {
         match &self.keys {
-            Keys::Dealt { scheme, secret } => {
-                let own = dealt(secret, me);
+            KeySource::Derived { scheme, secret } => {
+                let secret_key = derive_key(secret, me);
                 match scheme {
-                    Scheme::Symbolic => symbolic(&own, me, statement),
-                    Scheme::Ed25519 => ed25519(&own, me, statement),
+                    SignatureScheme::Symbolic => sign_symbolic(&secret_key, me, statement),
+                    SignatureScheme::Ed25519 => sign_ed25519(&secret_key, me, statement),
                 }
             }
-            Keys::Agreed { own, .. } => ed25519(own, me, statement),
+            KeySource::Explicit { secret_key, .. } => sign_ed25519(secret_key, me, statement),
         }
     }
 
-    /// Did `signer` sign this?
+    /// Returns whether `signature` is a valid signature of `statement` by `signer`.
     #[must_use]
     pub fn verify<T: Serialize>(
         &self,
@@ -132,17 +142,19 @@ impl Signatures {
         statement: &T,
         signature: &Signature,
     ) -> bool {
-        let public = match &self.keys {
-            Keys::Dealt { scheme, secret } => {
-                let own = dealt(secret, signer);
+        let public_keys = match &self.keys {
+            KeySource::Derived { scheme, secret } => {
+                let secret_key = derive_key(secret, signer);
                 match scheme {
-                    Scheme::Symbolic => return symbolic(&own, signer, statement) == *signature,
-                    Scheme::Ed25519 => Signatures::public_key(&own),
+                    SignatureScheme::Symbolic => {
+                        return sign_symbolic(&secret_key, signer, statement) == *signature;
+                    }
+                    SignatureScheme::Ed25519 => SignatureKeys::public_key(&secret_key),
                 }
             }
-            Keys::Agreed { public, .. } => {
-                match public.binary_search_by_key(&signer, |(node, _)| *node) {
-                    Ok(at) => public[at].1,
+            KeySource::Explicit { public_keys, .. } => {
+                match public_keys.binary_search_by_key(&signer, |(node, _)| *node) {
+                    Ok(at) => public_keys[at].1,
                     Err(_) => return false,
                 }
             }
@@ -151,45 +163,45 @@ impl Signatures {
             return false;
         };
         let signature = ed25519_dalek::Signature::from_components(*r, *s);
-        // Strictly: without it there are keys and signatures that are valid for more than one statement.
-        VerifyingKey::from_bytes(&public).is_ok_and(|key| {
+        // Strict verification rejects weak keys, for which one signature can be valid for several statements.
+        VerifyingKey::from_bytes(&public_keys).is_ok_and(|key| {
             let checked = key.verify_strict(&signed_bytes(signer, statement), &signature);
             checked.is_ok()
         })
     }
 }
 
-/// What signing is for, so that no other use of a key makes the same.
-const LABEL: &str = "stormglass signature 1";
-/// The same of the keys that a dealer makes.
+/// Domain separation label for signatures.
+const SIGNATURE_LABEL: &str = "stormglass signature 1";
+/// Domain separation label for key derivation.
 const KEY_LABEL: &str = "stormglass signing key 1";
 
 fn signed_bytes<T: Serialize>(signer: NodeId, statement: &T) -> Vec<u8> {
-    encode(&(LABEL, signer, statement))
+    encode(&(SIGNATURE_LABEL, signer, statement))
 }
 
-fn symbolic<T: Serialize>(own: &[u8; 32], me: NodeId, statement: &T) -> Signature {
-    let code = hmac(own, &signed_bytes(me, statement));
+fn sign_symbolic<T: Serialize>(secret_key: &[u8; 32], me: NodeId, statement: &T) -> Signature {
+    let tag = hmac(secret_key, &signed_bytes(me, statement));
     let mut short = [0; 16];
-    short.copy_from_slice(&code[..16]);
+    short.copy_from_slice(&tag[..16]);
     Signature::Symbolic(short)
 }
 
-fn ed25519<T: Serialize>(own: &[u8; 32], me: NodeId, statement: &T) -> Signature {
-    let signature = SigningKey::from_bytes(own).sign(&signed_bytes(me, statement));
+fn sign_ed25519<T: Serialize>(secret_key: &[u8; 32], me: NodeId, statement: &T) -> Signature {
+    let signature = SigningKey::from_bytes(secret_key).sign(&signed_bytes(me, statement));
     Signature::Ed25519(*signature.r_bytes(), *signature.s_bytes())
 }
 
-/// The secret key of `node`.
-fn dealt(secret: &[u8; 32], node: NodeId) -> [u8; 32] {
+/// Derives the secret key of `node` from the dealer's secret.
+fn derive_key(secret: &[u8; 32], node: NodeId) -> [u8; 32] {
     hmac(secret, &encode(&(KEY_LABEL, node)))
 }
 
 fn hmac(key: &[u8; 32], data: &[u8]) -> [u8; 32] {
-    let mut code =
-        <Hmac<Sha256> as Mac>::new_from_slice(key).expect("HMAC takes keys of any length");
-    code.update(data);
-    code.finalize().into_bytes().into()
+    let mut tag =
+        <Hmac<Sha256> as Mac>::new_from_slice(key).expect("HMAC accepts keys of any length");
+    tag.update(data);
+    tag.finalize().into_bytes().into()
 }
 
 #[cfg(test)]
@@ -197,16 +209,16 @@ mod tests {
     use super::*;
     use alloc::format;
 
-    const SCHEMES: [Scheme; 2] = [Scheme::Symbolic, Scheme::Ed25519];
+    const SCHEMES: [SignatureScheme; 2] = [SignatureScheme::Symbolic, SignatureScheme::Ed25519];
 
     fn hex(text: &str) -> [u8; 32] {
         let byte = |at| u8::from_str_radix(&text[at..at + 2], 16).unwrap();
-        core::array::from_fn(|place| byte(2 * place))
+        core::array::from_fn(|index| byte(2 * index))
     }
 
-    /// RFC 8032, 7.1, tests 1 and 2: keys and signatures of the crate are those of the standard.
+    /// Checks keys and signatures against test vectors 1 and 2 of RFC 8032, §7.1.
     #[test]
-    fn is_the_ed25519_of_rfc_8032() {
+    fn matches_rfc_8032_test_vectors() {
         let cases: [([&str; 2], &[u8], [&str; 2]); 2] = [
             (
                 [
@@ -233,7 +245,7 @@ mod tests {
         ];
         for ([secret, public], message, [r, s]) in cases {
             let secret = hex(secret);
-            assert_eq!(Signatures::public_key(&secret), hex(public));
+            assert_eq!(SignatureKeys::public_key(&secret), hex(public));
             let signature = SigningKey::from_bytes(&secret).sign(message);
             assert_eq!(
                 (*signature.r_bytes(), *signature.s_bytes()),
@@ -243,32 +255,32 @@ mod tests {
     }
 
     #[test]
-    fn what_is_signed_is_valid_and_signed_the_same_each_time() {
+    fn signatures_verify_and_are_deterministic() {
         for scheme in SCHEMES {
-            let keys = Signatures::dealt(scheme, [1; 32]);
+            let keys = SignatureKeys::from_dealer_secret(scheme, [1; 32]);
             let signature = keys.sign(NodeId(2), &"yes");
             assert!(keys.verify(NodeId(2), &"yes", &signature), "{scheme:?}");
             assert_eq!(keys.sign(NodeId(2), &"yes"), signature, "{scheme:?}");
         }
     }
 
-    /// Another signer, another statement, another secret, another scheme, and every bit of the signature.
+    /// Changes the signer, the statement, the secret, the scheme and each bit of the signature in turn.
     #[test]
-    fn what_is_forged_is_not_valid() {
+    fn forged_signatures_are_rejected() {
         for scheme in SCHEMES {
-            let keys = Signatures::dealt(scheme, [1; 32]);
+            let keys = SignatureKeys::from_dealer_secret(scheme, [1; 32]);
             let me = NodeId(2);
             let signature = keys.sign(me, &"yes");
             let other_scheme = match scheme {
-                Scheme::Symbolic => Scheme::Ed25519,
-                Scheme::Ed25519 => Scheme::Symbolic,
+                SignatureScheme::Symbolic => SignatureScheme::Ed25519,
+                SignatureScheme::Ed25519 => SignatureScheme::Symbolic,
             };
             assert!(!keys.verify(NodeId(1), &"yes", &signature));
             assert!(!keys.verify(me, &"no", &signature));
-            let elsewhere = Signatures::dealt(scheme, [2; 32]);
-            assert!(!elsewhere.verify(me, &"yes", &signature));
-            let otherwise = Signatures::dealt(other_scheme, [1; 32]);
-            assert!(!otherwise.verify(me, &"yes", &signature));
+            let other_secret_keys = SignatureKeys::from_dealer_secret(scheme, [2; 32]);
+            assert!(!other_secret_keys.verify(me, &"yes", &signature));
+            let other_scheme_keys = SignatureKeys::from_dealer_secret(other_scheme, [1; 32]);
+            assert!(!other_scheme_keys.verify(me, &"yes", &signature));
             let bits = match signature {
                 Signature::Symbolic(_) => 128,
                 Signature::Ed25519(..) => 512,
@@ -276,7 +288,7 @@ mod tests {
             for bit in 0..bits {
                 let mut forged = signature.clone();
                 let byte = match &mut forged {
-                    Signature::Symbolic(code) => &mut code[bit / 8],
+                    Signature::Symbolic(tag) => &mut tag[bit / 8],
                     Signature::Ed25519(r, _) if bit < 256 => &mut r[bit / 8],
                     Signature::Ed25519(_, s) => &mut s[bit / 8 - 32],
                 };
@@ -287,11 +299,11 @@ mod tests {
     }
 
     #[test]
-    fn keys_that_were_agreed_on_check_what_they_have_signed() {
+    fn explicit_keys_verify_only_known_signers() {
         let secret = |node: u32| [u8::try_from(node).unwrap() + 1; 32];
-        let public = |node: u32| (NodeId(node), Signatures::public_key(&secret(node)));
-        let ring = |own: u32, nodes: &[u32]| {
-            Signatures::of_keys(secret(own), nodes.iter().copied().map(public))
+        let public = |node: u32| (NodeId(node), SignatureKeys::public_key(&secret(node)));
+        let ring = |secret_key: u32, nodes: &[u32]| {
+            SignatureKeys::from_keys(secret(secret_key), nodes.iter().copied().map(public))
         };
         let signature = ring(1, &[0, 1, 2]).sign(NodeId(1), &"yes");
         let other = ring(0, &[2, 1, 0]);
@@ -299,17 +311,18 @@ mod tests {
         assert!(!other.verify(NodeId(2), &"yes", &signature));
         assert!(
             !ring(0, &[0, 2]).verify(NodeId(1), &"yes", &signature),
-            "a stranger"
+            "the signer's public key is unknown"
         );
-        let code = Signatures::dealt(Scheme::Symbolic, [1; 32]).sign(NodeId(1), &"yes");
-        assert!(!other.verify(NodeId(1), &"yes", &code));
+        let tag = SignatureKeys::from_dealer_secret(SignatureScheme::Symbolic, [1; 32])
+            .sign(NodeId(1), &"yes");
+        assert!(!other.verify(NodeId(1), &"yes", &tag));
     }
 
     #[test]
-    fn secrets_do_not_show() {
-        let dealt = Signatures::dealt(Scheme::Symbolic, [1; 32]);
-        assert_eq!(format!("{dealt:?}"), "Signatures(Symbolic, ..)");
-        let agreed = Signatures::of_keys([1; 32], []);
-        assert_eq!(format!("{agreed:?}"), "Signatures(agreed, ..)");
+    fn debug_output_omits_secrets() {
+        let derived = SignatureKeys::from_dealer_secret(SignatureScheme::Symbolic, [1; 32]);
+        assert_eq!(format!("{derived:?}"), "Signatures(Symbolic, ..)");
+        let explicit = SignatureKeys::from_keys([1; 32], []);
+        assert_eq!(format!("{explicit:?}"), "Signatures(agreed, ..)");
     }
 }

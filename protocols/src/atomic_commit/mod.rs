@@ -1,11 +1,15 @@
-//! Atomic commit: all processes carry out a transaction, or none does.
+//! Atomic commit: either all processes commit a transaction, or all abort it.
 //!
-//! It is consensus with a veto. [`TwoPhase`] waits for its coordinator, however long that is down; [`ThreePhase`] never waits, but
-//! believes that who does not answer in time has crashed.
+//! Atomic commit resembles consensus, but any process can force an abort. [`TwoPhase`] blocks for as long as its
+//! coordinator is down. [`ThreePhase`] never blocks, but assumes that a process that does not respond in time has
+//! crashed.
 
 mod three_phase;
 mod two_phase;
 
 pub use abstractions::atomic_commit::*;
 pub use three_phase::{ThreePhase, ThreePhaseMessage, ThreePhaseSettings, ThreePhaseTimer};
-pub use two_phase::{Log, Record, TwoPhase, TwoPhaseMessage, TwoPhaseSettings, TwoPhaseTimer};
+pub use two_phase::{
+    TransactionLog, TransactionLogRecord, TwoPhase, TwoPhaseMessage, TwoPhaseSettings,
+    TwoPhaseTimer,
+};

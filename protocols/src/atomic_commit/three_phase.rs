@@ -1,55 +1,63 @@
-//! Three-phase commit: nobody commits before all know that all agree, so nobody has to wait for a coordinator.
+//! Three-phase commit (3PC), a nonblocking atomic commit protocol.
 //!
-//! Source: Skeen 1981 ("Nonblocking commit protocols"), with the termination protocol of Bernstein, Hadzilacos and Goodman 1987
-//! (section 7.5). Needs perfect links, offers atomic commit. Cost without failures: 5(n−1) messages; the coordinator decides after four
-//! message delays, the others after five. Model: crash-stop and synchronous: who does not answer in time has crashed.
-//! Where it fails: in a partition each side takes the other for crashed. If one has heard that all agree and the other has not, one
-//! commits and the other aborts.
+//! No process commits until every live process knows that all voted to commit. The participants can therefore finish
+//! the transaction if the coordinator crashes.
 //!
-//! If the coordinator falls silent the next process takes its place, asks all for their state, and finishes: it commits if somebody is
-//! *prepared*, and aborts if all are uncertain. Who recovers from a crash is told the decision and has no part in it.
+//! Source: Skeen 1981 ("Nonblocking commit protocols"), with the termination protocol of Bernstein, Hadzilacos and
+//! Goodman 1987 (section 7.5).
+//!
+//! * Requires perfect links. Provides atomic commit.
+//! * Cost without failures: 5(n−1) messages. The coordinator decides after four message delays, the participants after
+//!   five.
+//! * Fault model: crash-stop and synchronous. A process that does not respond in time is assumed to have crashed.
+//! * Limitations: in a network partition, each side assumes that the other has crashed. If only one side has received
+//!   `PreCommit`, that side commits and the other aborts.
+//!
+//! Termination protocol: if the coordinator times out, the next process takes over and requests the state of all
+//! others. It commits if any process is *committable*, and aborts if all are *uncertain*. A restarted process only asks
+//! for the decision, and does not influence it.
 
 use core::fmt;
 use core::marker::PhantomData;
 
 use alloc::collections::BTreeSet;
 
-use abstractions::atomic_commit::{AtomicCommit, Outcome};
+use abstractions::atomic_commit::{AtomicCommit, TransactionOutcome};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use super::two_phase::{Log, Record};
+use super::two_phase::{TransactionLog, TransactionLogRecord};
 use crate::consensus::{Decide, Propose};
 
-/// The settings, the same at all processes.
+/// Three-phase commit settings. All processes must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ThreePhaseSettings {
-    /// Who asks and decides, as long as it is up.
+    /// The initial coordinator.
     pub coordinator: NodeId,
-    /// Who has not answered the coordinator after this time has crashed: longer than any two messages take. After twice the time
-    /// without a word the next process takes its place.
-    pub timeout: Span,
+    /// Time after which the coordinator assumes that an unresponsive participant has crashed. Must exceed the maximum
+    /// round-trip time. The next process takes over after twice this time without a message from the coordinator.
+    pub timeout: SimDuration,
 }
 
-/// What processes say to each other.
+/// A three-phase commit message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum ThreePhaseMessage {
-    /// Can you commit?
+    /// Phase 1: the coordinator requests a vote.
     CanCommit,
-    /// Yes or no.
-    Vote(Outcome),
-    /// All can: prepare to.
+    /// A participant's vote to commit or abort.
+    Vote(TransactionOutcome),
+    /// Phase 2: the coordinator announces that all processes voted to commit.
     PreCommit,
-    /// I am prepared.
+    /// A participant's acknowledgment of `PreCommit`.
     Ack,
-    /// This is decided.
-    Decision(Outcome),
-    /// How far are you? From who takes the place of a coordinator, or recovers.
+    /// Phase 3: the decision to commit or abort.
+    Decision(TransactionOutcome),
+    /// `StateRequest`: a new coordinator or a restarted process requests the receiver's state.
     Query,
-    /// So far.
+    /// An undecided participant's response to `StateRequest`.
     State {
-        /// It knows that all can commit.
-        prepared: bool,
+        /// Whether the participant has received `PreCommit`.
+        committable: bool,
     },
 }
 
@@ -62,18 +70,18 @@ impl fmt::Display for ThreePhaseMessage {
             ThreePhaseMessage::Ack => f.write_str("Ack"),
             ThreePhaseMessage::Decision(decision) => write!(f, "Decision{{{decision}}}"),
             ThreePhaseMessage::Query => f.write_str("Query"),
-            ThreePhaseMessage::State { prepared: true } => f.write_str("State{prepared}"),
-            ThreePhaseMessage::State { prepared: false } => f.write_str("State{uncertain}"),
+            ThreePhaseMessage::State { committable: true } => f.write_str("State{prepared}"),
+            ThreePhaseMessage::State { committable: false } => f.write_str("State{uncertain}"),
         }
     }
 }
 
-/// The timers.
+/// The timers of three-phase commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum ThreePhaseTimer {
-    /// Of who coordinates: who has not answered has crashed.
+    /// The coordinator's timeout for responses. Participants that miss it are assumed to have crashed.
     Answers,
-    /// Of the others: who coordinates has crashed.
+    /// A participant's timeout for the coordinator. When it fires, the participant takes over.
     Coordinator,
 }
 
@@ -86,53 +94,53 @@ impl fmt::Display for ThreePhaseTimer {
     }
 }
 
-/// A process that takes part in one transaction, over links `Q`.
+/// A process in one three-phase commit transaction, over links `Q`.
 ///
-/// It marks `coordinator_replaced` when it takes the place of a coordinator that says nothing.
+/// Marks `coordinator_replaced` when the process takes over from an unresponsive coordinator.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ThreePhase<Q> {
     settings: ThreePhaseSettings,
     state: State,
-    /// What it was asked to propose.
-    proposal: Option<Outcome>,
-    /// The coordinator has asked it.
-    is_asked: bool,
-    /// What it waits for, if it coordinates.
-    waits: Option<Answers>,
-    answered: BTreeSet<NodeId>,
+    /// The vote from the local `Propose` request.
+    proposal: Option<TransactionOutcome>,
+    /// Whether the coordinator has requested a vote.
+    vote_requested: bool,
+    /// The responses that this process is collecting as coordinator, if any.
+    awaiting: Option<ResponseKind>,
+    responders: BTreeSet<NodeId>,
     link: PhantomData<fn() -> Q>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum State {
-    /// It does not know whether all can commit.
+    /// The process does not know whether all voted to commit.
     Uncertain,
-    /// It knows that all can.
-    Prepared,
-    Decided(Outcome),
-    /// It has been down, and what it knows is old.
+    /// The process knows that all voted to commit.
+    Committable,
+    Decided(TransactionOutcome),
+    /// The process has restarted, and waits to learn the decision.
     Recovering,
 }
 
-/// The answers that a coordinator waits for.
+/// The kind of responses that a coordinator is collecting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Answers {
+enum ResponseKind {
     Votes,
     Acks,
     States,
 }
 
 impl<Q> ThreePhase<Q> {
-    /// A process that has heard of nothing.
+    /// Creates a process that has not voted.
     #[must_use]
     pub const fn new(settings: ThreePhaseSettings) -> Self {
         ThreePhase {
             settings,
             state: State::Uncertain,
             proposal: None,
-            is_asked: false,
-            waits: None,
-            answered: BTreeSet::new(),
+            vote_requested: false,
+            awaiting: None,
+            responders: BTreeSet::new(),
             link: PhantomData,
         }
     }
@@ -142,7 +150,7 @@ impl<Q: AtLeast<Perfect>> Protocol for ThreePhase<Q> {
     type Offers = AtomicCommit;
     type Needs = Link<ThreePhaseMessage, Q>;
     type Timer = ThreePhaseTimer;
-    type Disk = Log;
+    type Disk = TransactionLog;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
@@ -165,37 +173,39 @@ impl<Q: AtLeast<Perfect>> Protocol for ThreePhase<Q> {
                 }
             }
             Event::Indication(Arrival { from, msg }) => self.on_message(from, msg, fx),
-            Event::Timer(ThreePhaseTimer::Answers) => self.go_on(fx),
+            Event::Timer(ThreePhaseTimer::Answers) => self.end_phase(fx),
             Event::Timer(ThreePhaseTimer::Coordinator) => {
                 if self.is_undecided() {
                     fx.mark("coordinator_replaced");
-                    self.ask(Answers::States, ThreePhaseMessage::Query, fx);
+                    self.start_phase(ResponseKind::States, ThreePhaseMessage::Query, fx);
                 }
             }
         }
     }
 }
 
-/// Every process.
+/// Logic shared by all processes.
 impl<Q: AtLeast<Perfect>> ThreePhase<Q> {
     const fn is_undecided(&self) -> bool {
-        matches!(self.state, State::Uncertain | State::Prepared)
+        matches!(self.state, State::Uncertain | State::Committable)
     }
 
-    fn on_proposal(&mut self, proposal: Outcome, fx: &mut impl Effects<Self>) {
-        let coordinates = fx.me() == self.settings.coordinator;
+    fn on_proposal(&mut self, proposal: TransactionOutcome, fx: &mut impl Effects<Self>) {
+        let is_coordinator = fx.me() == self.settings.coordinator;
         match proposal {
-            Outcome::Abort if coordinates => self.conclude(Outcome::Abort, fx),
-            Outcome::Abort => {
-                self.vote(fx);
-                self.decide(Outcome::Abort, fx);
+            TransactionOutcome::Abort if is_coordinator => {
+                self.decide_and_broadcast(TransactionOutcome::Abort, fx)
             }
-            Outcome::Commit if coordinates => {
-                self.ask(Answers::Votes, ThreePhaseMessage::CanCommit, fx);
-            }
-            Outcome::Commit => {
+            TransactionOutcome::Abort => {
                 self.vote(fx);
-                self.listen(fx);
+                self.decide(TransactionOutcome::Abort, fx);
+            }
+            TransactionOutcome::Commit if is_coordinator => {
+                self.start_phase(ResponseKind::Votes, ThreePhaseMessage::CanCommit, fx);
+            }
+            TransactionOutcome::Commit => {
+                self.vote(fx);
+                self.reset_coordinator_timer(fx);
             }
         }
     }
@@ -203,9 +213,9 @@ impl<Q: AtLeast<Perfect>> ThreePhase<Q> {
     fn on_message(&mut self, from: NodeId, msg: ThreePhaseMessage, fx: &mut impl Effects<Self>) {
         match (msg, self.state) {
             (ThreePhaseMessage::Decision(decision), _) => {
-                // Who takes the place of a coordinator tells the others, whoever has told it.
-                match self.waits {
-                    Some(_) => self.conclude(decision, fx),
+                // A new coordinator that learns the decision from any process forwards it to all others.
+                match self.awaiting {
+                    Some(_) => self.decide_and_broadcast(decision, fx),
                     None => self.decide(decision, fx),
                 }
             }
@@ -213,109 +223,117 @@ impl<Q: AtLeast<Perfect>> ThreePhase<Q> {
                 fx.send(from, ThreePhaseMessage::Decision(decision));
             }
             (ThreePhaseMessage::CanCommit, _) => {
-                self.is_asked = true;
+                self.vote_requested = true;
                 self.vote(fx);
             }
             (_, State::Decided(_) | State::Recovering) => (),
             (ThreePhaseMessage::Query, state) => {
-                let prepared = state == State::Prepared;
-                fx.send(from, ThreePhaseMessage::State { prepared });
-                self.listen(fx);
+                let committable = state == State::Committable;
+                fx.send(from, ThreePhaseMessage::State { committable });
+                self.reset_coordinator_timer(fx);
             }
             (ThreePhaseMessage::PreCommit, _) => {
-                self.state = State::Prepared;
+                self.state = State::Committable;
                 fx.send(from, ThreePhaseMessage::Ack);
-                self.listen(fx);
+                self.reset_coordinator_timer(fx);
             }
-            (ThreePhaseMessage::Vote(Outcome::Abort), _) => self.conclude(Outcome::Abort, fx),
-            (ThreePhaseMessage::Vote(Outcome::Commit), _) => {
-                self.on_answer(from, Answers::Votes, fx);
+            (ThreePhaseMessage::Vote(TransactionOutcome::Abort), _) => {
+                self.decide_and_broadcast(TransactionOutcome::Abort, fx)
             }
-            (ThreePhaseMessage::Ack, _) => self.on_answer(from, Answers::Acks, fx),
-            (ThreePhaseMessage::State { prepared }, _) => {
-                if prepared && self.waits == Some(Answers::States) {
-                    self.state = State::Prepared;
+            (ThreePhaseMessage::Vote(TransactionOutcome::Commit), _) => {
+                self.on_response(from, ResponseKind::Votes, fx);
+            }
+            (ThreePhaseMessage::Ack, _) => self.on_response(from, ResponseKind::Acks, fx),
+            (ThreePhaseMessage::State { committable }, _) => {
+                if committable && self.awaiting == Some(ResponseKind::States) {
+                    self.state = State::Committable;
                 }
-                self.on_answer(from, Answers::States, fx);
+                self.on_response(from, ResponseKind::States, fx);
             }
         }
     }
 
-    /// Answers the coordinator, if it has asked and there is an answer.
+    /// Sends the vote, once the coordinator has requested it and the layer above has proposed it.
     fn vote(&mut self, fx: &mut impl Effects<Self>) {
-        if let (true, Some(vote)) = (self.is_asked, self.proposal) {
+        if let (true, Some(vote)) = (self.vote_requested, self.proposal) {
             fx.send(self.settings.coordinator, ThreePhaseMessage::Vote(vote));
         }
     }
 
-    /// Somebody coordinates. If nothing more is heard of it, the next one takes its place, and then the next.
-    fn listen(&mut self, fx: &mut impl Effects<Self>) {
+    /// Restarts the coordinator timeout. The timeout grows with the distance from the initial coordinator, so that
+    /// processes take over one at a time.
+    fn reset_coordinator_timer(&mut self, fx: &mut impl Effects<Self>) {
         let (me, nodes) = (fx.me().0, fx.nodes());
-        let place = (me + nodes - self.settings.coordinator.0 % nodes) % nodes;
-        // The first coordinator may have to take part under another one.
-        let place = if place == 0 { nodes } else { place };
-        let patience = self.settings.timeout.saturating_mul(2 * u64::from(place));
-        fx.arm(ThreePhaseTimer::Coordinator, patience);
+        let rank = (me + nodes - self.settings.coordinator.0 % nodes) % nodes;
+        // The initial coordinator can be a participant under a later coordinator. It ranks last.
+        let rank = if rank == 0 { nodes } else { rank };
+        let timeout = self.settings.timeout.saturating_mul(2 * u64::from(rank));
+        fx.arm(ThreePhaseTimer::Coordinator, timeout);
     }
 
-    fn decide(&mut self, decision: Outcome, fx: &mut impl Effects<Self>) {
+    fn decide(&mut self, decision: TransactionOutcome, fx: &mut impl Effects<Self>) {
         if !matches!(self.state, State::Decided(_)) {
             self.state = State::Decided(decision);
-            fx.persist(Record::Decided(decision));
+            fx.persist(TransactionLogRecord::Decided(decision));
             fx.disarm(ThreePhaseTimer::Coordinator);
             fx.indicate(Decide(decision));
         }
     }
 }
 
-/// Who coordinates.
+/// Coordinator role.
 impl<Q: AtLeast<Perfect>> ThreePhase<Q> {
-    fn ask(&mut self, answers: Answers, msg: ThreePhaseMessage, fx: &mut impl Effects<Self>) {
-        self.waits = Some(answers);
-        self.answered.clear();
+    fn start_phase(
+        &mut self,
+        kind: ResponseKind,
+        msg: ThreePhaseMessage,
+        fx: &mut impl Effects<Self>,
+    ) {
+        self.awaiting = Some(kind);
+        self.responders.clear();
         fx.send(Group::Others, msg);
         fx.arm(ThreePhaseTimer::Answers, self.settings.timeout);
-        self.look(fx);
+        self.end_phase_if_complete(fx);
     }
 
-    fn on_answer(&mut self, from: NodeId, answers: Answers, fx: &mut impl Effects<Self>) {
-        if self.waits == Some(answers) {
-            self.answered.insert(from);
-            self.look(fx);
+    fn on_response(&mut self, from: NodeId, kind: ResponseKind, fx: &mut impl Effects<Self>) {
+        if self.awaiting == Some(kind) {
+            self.responders.insert(from);
+            self.end_phase_if_complete(fx);
         }
     }
 
-    /// Goes on once all others have answered.
-    fn look(&mut self, fx: &mut impl Effects<Self>) {
-        if self.answered.len() + 1 < fx.nodes() as usize {
+    /// Ends the current phase if all participants have responded.
+    fn end_phase_if_complete(&mut self, fx: &mut impl Effects<Self>) {
+        if self.responders.len() + 1 < fx.nodes() as usize {
             return;
         }
-        match self.waits {
-            Some(Answers::Votes) => self.prepare(fx),
-            _ => self.go_on(fx),
+        match self.awaiting {
+            Some(ResponseKind::Votes) => self.pre_commit(fx),
+            _ => self.end_phase(fx),
         }
     }
 
-    /// Goes on without those who have not answered.
-    fn go_on(&mut self, fx: &mut impl Effects<Self>) {
-        match self.waits {
-            // A vote is missing.
-            Some(Answers::Votes) => self.conclude(Outcome::Abort, fx),
-            Some(Answers::States) if self.state == State::Prepared => self.prepare(fx),
-            Some(Answers::States) => self.conclude(Outcome::Abort, fx),
-            Some(Answers::Acks) => self.conclude(Outcome::Commit, fx),
+    /// Ends the current phase, treating participants that have not responded as crashed.
+    fn end_phase(&mut self, fx: &mut impl Effects<Self>) {
+        match self.awaiting {
+            // A vote is missing, so the transaction cannot commit.
+            Some(ResponseKind::Votes) => self.decide_and_broadcast(TransactionOutcome::Abort, fx),
+            Some(ResponseKind::States) if self.state == State::Committable => self.pre_commit(fx),
+            Some(ResponseKind::States) => self.decide_and_broadcast(TransactionOutcome::Abort, fx),
+            Some(ResponseKind::Acks) => self.decide_and_broadcast(TransactionOutcome::Commit, fx),
             None => (),
         }
     }
 
-    fn prepare(&mut self, fx: &mut impl Effects<Self>) {
-        self.state = State::Prepared;
-        self.ask(Answers::Acks, ThreePhaseMessage::PreCommit, fx);
+    fn pre_commit(&mut self, fx: &mut impl Effects<Self>) {
+        self.state = State::Committable;
+        self.start_phase(ResponseKind::Acks, ThreePhaseMessage::PreCommit, fx);
     }
 
-    /// Decides for all.
-    fn conclude(&mut self, decision: Outcome, fx: &mut impl Effects<Self>) {
-        self.waits = None;
+    /// Decides and broadcasts the decision.
+    fn decide_and_broadcast(&mut self, decision: TransactionOutcome, fx: &mut impl Effects<Self>) {
+        self.awaiting = None;
         self.decide(decision, fx);
         fx.disarm(ThreePhaseTimer::Answers);
         fx.send(Group::Others, ThreePhaseMessage::Decision(decision));
@@ -327,70 +345,84 @@ mod tests {
     use super::*;
     use ThreePhaseMessage::{Ack, CanCommit, Decision, PreCommit, Query, Vote};
     use alloc::vec::Vec;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
-    type Member = ThreePhase<Perfect>;
+    type Process = ThreePhase<Perfect>;
 
-    /// Process 0 of 3.
-    fn member(coordinator: u32) -> Rig<Member> {
-        let mut rig = Rig::new(ThreePhase::new(ThreePhaseSettings {
+    /// Boots process 0 of 3, which proposes to commit.
+    fn process(coordinator: u32) -> TestHarness<Process> {
+        let mut harness = TestHarness::new(ThreePhase::new(ThreePhaseSettings {
             coordinator: NodeId(coordinator),
-            timeout: Span::from_millis(100),
+            timeout: SimDuration::from_millis(100),
         }));
-        rig.boot().request(Propose(Outcome::Commit));
-        rig
+        harness.boot().request(Propose(TransactionOutcome::Commit));
+        harness
     }
 
-    fn hear(rig: &mut Rig<Member>, from: u32, msg: ThreePhaseMessage) -> Vec<Effect<Member>> {
+    fn receive(
+        harness: &mut TestHarness<Process>,
+        from: u32,
+        msg: ThreePhaseMessage,
+    ) -> Vec<Effect<Process>> {
         let from = NodeId(from);
-        rig.indication(Arrival { from, msg }).effects()
+        harness.indication(Arrival { from, msg }).effects()
     }
 
-    fn send(to: impl Into<Group>, msg: ThreePhaseMessage) -> Effect<Member> {
+    fn send(to: impl Into<Group>, msg: ThreePhaseMessage) -> Effect<Process> {
         let to = to.into();
         Effect::Request(Transmit { to, msg })
     }
 
     #[test]
-    fn the_coordinator_commits_once_all_know_that_all_can() {
-        let mut rig = member(0);
-        assert_eq!(rig.effects()[0], send(Group::Others, CanCommit));
-        assert_eq!(hear(&mut rig, 1, Vote(Outcome::Commit)), []);
-        let prepares = hear(&mut rig, 2, Vote(Outcome::Commit));
-        assert_eq!(prepares[0], send(Group::Others, PreCommit));
-        assert_eq!(hear(&mut rig, 1, Ack), []);
-        let commits = hear(&mut rig, 2, Ack);
-        assert!(commits.contains(&Effect::Indicate(Decide(Outcome::Commit))));
-        let tells = send(Group::Others, Decision(Outcome::Commit));
-        assert_eq!(commits.last(), Some(&tells));
+    fn coordinator_commits_after_all_acknowledge_pre_commit() {
+        let mut harness = process(0);
+        assert_eq!(harness.effects()[0], send(Group::Others, CanCommit));
+        assert_eq!(
+            receive(&mut harness, 1, Vote(TransactionOutcome::Commit)),
+            []
+        );
+        let pre_commits = receive(&mut harness, 2, Vote(TransactionOutcome::Commit));
+        assert_eq!(pre_commits[0], send(Group::Others, PreCommit));
+        assert_eq!(receive(&mut harness, 1, Ack), []);
+        let commits = receive(&mut harness, 2, Ack);
+        assert!(commits.contains(&Effect::Indicate(Decide(TransactionOutcome::Commit))));
+        let decision = send(Group::Others, Decision(TransactionOutcome::Commit));
+        assert_eq!(commits.last(), Some(&decision));
     }
 
-    /// Who is missing has crashed. Before all are prepared nobody can have committed, afterwards nobody can have aborted.
+    /// If no live process is committable, none can have committed. If one is committable, none can have aborted.
     #[test]
-    fn whoever_takes_over_goes_by_what_the_others_know() {
-        for (prepared, outcome) in [(false, Outcome::Abort), (true, Outcome::Commit)] {
-            let mut rig = member(2);
-            hear(&mut rig, 2, CanCommit);
-            let asks = rig.timer(ThreePhaseTimer::Coordinator).effects();
-            assert_eq!(asks[0], send(Group::Others, Query));
-            hear(&mut rig, 1, ThreePhaseMessage::State { prepared });
-            rig.timer(ThreePhaseTimer::Answers);
-            if prepared {
-                assert_eq!(rig.effects()[0], send(Group::Others, PreCommit));
-                rig.timer(ThreePhaseTimer::Answers);
+    fn new_coordinator_decides_from_participant_states() {
+        for (committable, outcome) in [
+            (false, TransactionOutcome::Abort),
+            (true, TransactionOutcome::Commit),
+        ] {
+            let mut harness = process(2);
+            receive(&mut harness, 2, CanCommit);
+            let requests = harness.timer(ThreePhaseTimer::Coordinator).effects();
+            assert_eq!(requests[0], send(Group::Others, Query));
+            receive(&mut harness, 1, ThreePhaseMessage::State { committable });
+            harness.timer(ThreePhaseTimer::Answers);
+            if committable {
+                assert_eq!(harness.effects()[0], send(Group::Others, PreCommit));
+                harness.timer(ThreePhaseTimer::Answers);
             }
-            assert!(rig.effects().contains(&Effect::Indicate(Decide(outcome))));
+            assert!(
+                harness
+                    .effects()
+                    .contains(&Effect::Indicate(Decide(outcome)))
+            );
         }
     }
 
     #[test]
-    fn who_recovers_asks_and_has_no_part_in_the_decision() {
-        let mut rig = member(2);
-        let (disk, incarnation) = (Log::default(), 1);
-        let asks = rig.boot_with(Boot { disk, incarnation }).effects();
-        assert_eq!(asks.last(), Some(&send(Group::Others, Query)));
-        assert_eq!(hear(&mut rig, 1, Query), []);
-        let told = hear(&mut rig, 1, Decision(Outcome::Abort));
-        assert!(told.contains(&Effect::Indicate(Decide(Outcome::Abort))));
+    fn restarted_process_only_requests_decision() {
+        let mut harness = process(2);
+        let (disk, incarnation) = (TransactionLog::default(), 1);
+        let requests = harness.boot_with(Boot { disk, incarnation }).effects();
+        assert_eq!(requests.last(), Some(&send(Group::Others, Query)));
+        assert_eq!(receive(&mut harness, 1, Query), []);
+        let effects = receive(&mut harness, 1, Decision(TransactionOutcome::Abort));
+        assert!(effects.contains(&Effect::Indicate(Decide(TransactionOutcome::Abort))));
     }
 }

@@ -1,45 +1,50 @@
-//! Two-phase commit: a coordinator asks everybody, and tells everybody what has come of it.
+//! Two-phase commit (2PC): a coordinator collects votes from all participants, then broadcasts the decision.
 //!
-//! Source: Gray 1978 ("Notes on data base operating systems"); Lampson and Sturgis 1979. Needs fair-loss links, offers atomic commit but
-//! for its termination. Cost without failures: 4(n−1) messages: question, vote, decision, acknowledgement; the coordinator decides after
-//! two message delays, the others after three. Model: crash-recovery with stable storage.
-//! Where it fails: who has voted to commit is *uncertain* until it hears the decision. If the coordinator is down it waits, with all that
-//! it has locked. An impatient coordinator aborts though all agree.
+//! Sources: Gray 1978 ("Notes on data base operating systems"); Lampson and Sturgis 1979.
 //!
-//! Who has not voted may abort alone: the coordinator cannot have decided to commit.
+//! * Requires fair-loss links. Provides atomic commit, except for the termination property.
+//! * Cost without failures: 4(n−1) messages (`Prepare`, `Vote`, `Decision`, `Ack`). The coordinator decides after two
+//!   message delays, the participants after three.
+//! * Fault model: crash-recovery with stable storage.
+//! * Limitations: a participant that has voted to commit is *uncertain* until it receives the decision. While the
+//!   coordinator is down, that participant blocks and keeps its locks. If the timeout is too short, the coordinator
+//!   aborts even though all participants vote to commit.
+//!
+//! A participant that has not voted can abort unilaterally, because the coordinator cannot have decided to commit.
 
 use core::fmt;
 use core::marker::PhantomData;
 
 use alloc::collections::BTreeSet;
 
-use abstractions::atomic_commit::{AtomicCommit, Outcome};
+use abstractions::atomic_commit::{AtomicCommit, TransactionOutcome};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
 use crate::consensus::{Decide, Propose};
 
-/// The settings, the same at all processes.
+/// Two-phase commit settings. All processes must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct TwoPhaseSettings {
-    /// Who asks and decides.
+    /// The process that collects the votes and decides.
     pub coordinator: NodeId,
-    /// How long the coordinator waits for votes, and the others for its question, before they abort.
-    pub timeout: Span,
-    /// How often the coordinator says again what was not answered.
-    pub retry: Span,
+    /// Time after which a process aborts: the coordinator if votes are missing, and a participant if it has not
+    /// received `Prepare`.
+    pub timeout: SimDuration,
+    /// Interval at which the coordinator retransmits to participants that have not responded.
+    pub retry_interval: SimDuration,
 }
 
-/// What processes say to each other.
+/// A two-phase commit message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum TwoPhaseMessage {
-    /// Can you commit?
+    /// Phase 1: the coordinator requests a vote.
     Prepare,
-    /// Yes or no.
-    Vote(Outcome),
-    /// This is decided.
-    Decision(Outcome),
-    /// I know it for good.
+    /// A participant's vote to commit or abort.
+    Vote(TransactionOutcome),
+    /// Phase 2: the coordinator's decision to commit or abort.
+    Decision(TransactionOutcome),
+    /// A participant's acknowledgment that it has persisted the decision.
     Ack,
 }
 
@@ -54,12 +59,12 @@ impl fmt::Display for TwoPhaseMessage {
     }
 }
 
-/// The timers.
+/// The timers of two-phase commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum TwoPhaseTimer {
-    /// Somebody has not answered the coordinator.
+    /// The coordinator's retransmission timer.
     Retry,
-    /// Too long a time has passed without a decision.
+    /// The timeout for reaching a decision.
     Patience,
 }
 
@@ -72,71 +77,71 @@ impl fmt::Display for TwoPhaseTimer {
     }
 }
 
-/// What a process has on its disk, and the same in memory.
+/// The transaction log of a process. The process keeps it on disk, with a copy in memory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Log {
-    /// It has promised to commit, if the others do.
+pub struct TransactionLog {
+    /// Whether the process has voted to commit. After that, it cannot abort unilaterally.
     pub has_voted: bool,
-    /// What was decided, if it knows.
-    pub decision: Option<Outcome>,
+    /// The decision, if the process knows it.
+    pub decision: Option<TransactionOutcome>,
 }
 
-/// A record of the log.
+/// A record in the transaction log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Record {
-    /// It votes to commit.
+pub enum TransactionLogRecord {
+    /// The process voted to commit.
     Voted,
-    /// The decision.
-    Decided(Outcome),
+    /// The process decided to commit or abort.
+    Decided(TransactionOutcome),
 }
 
-impl fmt::Display for Record {
+impl fmt::Display for TransactionLogRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Record::Voted => f.write_str("voted"),
-            Record::Decided(decision) => write!(f, "decided {decision}"),
+            TransactionLogRecord::Voted => f.write_str("voted"),
+            TransactionLogRecord::Decided(decision) => write!(f, "decided {decision}"),
         }
     }
 }
 
-impl Disk for Log {
-    type Write = Record;
+impl Disk for TransactionLog {
+    type Write = TransactionLogRecord;
 
-    fn apply(&mut self, record: Record) {
+    fn apply(&mut self, record: TransactionLogRecord) {
         match record {
-            Record::Voted => self.has_voted = true,
-            Record::Decided(decision) => self.decision = Some(decision),
+            TransactionLogRecord::Voted => self.has_voted = true,
+            TransactionLogRecord::Decided(decision) => self.decision = Some(decision),
         }
     }
 }
 
-/// A process that takes part in one transaction, over links `Q`.
+/// A process in one two-phase commit transaction, over links `Q`.
 ///
-/// It marks `blocked` when it has voted and hears of no decision in time.
+/// Marks `blocked` when a participant has voted to commit and times out waiting for the decision.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct TwoPhase<Q> {
     settings: TwoPhaseSettings,
-    /// What its disk holds, in memory.
-    log: Log,
-    /// What it was asked to propose.
-    proposal: Option<Outcome>,
-    /// The coordinator has asked it.
-    is_asked: bool,
-    /// Who has answered the coordinator: with a vote, then with an acknowledgement.
-    answered: BTreeSet<NodeId>,
+    /// In-memory copy of the transaction log.
+    log: TransactionLog,
+    /// The vote from the local `Propose` request.
+    proposal: Option<TransactionOutcome>,
+    /// Whether the coordinator has requested a vote.
+    vote_requested: bool,
+    /// The participants that have responded to the coordinator in the current phase, with `Vote` or `Ack`.
+    responders: BTreeSet<NodeId>,
     link: PhantomData<fn() -> Q>,
 }
 
 impl<Q> TwoPhase<Q> {
-    /// A process that has heard of nothing.
+    /// Creates a process that has not voted.
     #[must_use]
     pub fn new(settings: TwoPhaseSettings) -> Self {
         TwoPhase {
             settings,
-            log: Log::default(),
+            log: TransactionLog::default(),
             proposal: None,
-            is_asked: false,
-            answered: BTreeSet::new(),
+            vote_requested: false,
+            responders: BTreeSet::new(),
             link: PhantomData,
         }
     }
@@ -146,20 +151,20 @@ impl<Q: AtLeast<FairLoss>> Protocol for TwoPhase<Q> {
     type Offers = AtomicCommit;
     type Needs = Link<TwoPhaseMessage, Q>;
     type Timer = TwoPhaseTimer;
-    type Disk = Log;
+    type Disk = TransactionLog;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => self.on_boot(boot, fx),
             Event::Request(Propose(proposal)) => {
-                if self.proposal.is_none() && self.log == Log::default() {
+                if self.proposal.is_none() && self.log == TransactionLog::default() {
                     self.proposal = Some(proposal);
                     self.on_proposal(proposal, fx);
                 }
             }
             Event::Indication(Arrival { from, msg }) => match msg {
                 TwoPhaseMessage::Prepare if from == self.settings.coordinator => {
-                    self.is_asked = true;
+                    self.vote_requested = true;
                     self.vote(fx);
                 }
                 TwoPhaseMessage::Decision(decision) if from == self.settings.coordinator => {
@@ -168,158 +173,163 @@ impl<Q: AtLeast<FairLoss>> Protocol for TwoPhase<Q> {
                 }
                 TwoPhaseMessage::Vote(vote) => self.on_vote(from, vote, fx),
                 TwoPhaseMessage::Ack => self.on_ack(from, fx),
-                // Only the coordinator says this.
+                // Ignore these messages unless they come from the coordinator.
                 TwoPhaseMessage::Prepare | TwoPhaseMessage::Decision(_) => (),
             },
-            Event::Timer(TwoPhaseTimer::Retry) => self.say_again(fx),
-            Event::Timer(TwoPhaseTimer::Patience) => self.on_silence(fx),
+            Event::Timer(TwoPhaseTimer::Retry) => self.retransmit(fx),
+            Event::Timer(TwoPhaseTimer::Patience) => self.on_timeout(fx),
         }
     }
 }
 
-/// Every process.
+/// Logic shared by all processes.
 impl<Q: AtLeast<FairLoss>> TwoPhase<Q> {
-    fn on_boot(&mut self, boot: Boot<Log>, fx: &mut impl Effects<Self>) {
-        let recovers = boot.is_recovery();
+    fn on_boot(&mut self, boot: Boot<TransactionLog>, fx: &mut impl Effects<Self>) {
+        let is_recovery = boot.is_recovery();
         self.log = boot.disk;
-        if !recovers {
+        if !is_recovery {
             return;
         }
-        match (self.log.decision, self.coordinates(fx)) {
-            (Some(decision), coordinates) => {
+        match (self.log.decision, self.is_coordinator(fx)) {
+            (Some(decision), is_coordinator) => {
                 fx.indicate(Decide(decision));
-                if coordinates {
-                    self.spread(decision, fx);
+                if is_coordinator {
+                    self.broadcast_decision(decision, fx);
                 }
             }
-            // Nobody can have committed without its decision.
-            (None, true) => self.conclude(Outcome::Abort, fx),
-            // It is uncertain: the coordinator says the decision again until it is acknowledged.
+            // The coordinator logged no decision, so no participant can have committed.
+            (None, true) => self.decide_and_broadcast(TransactionOutcome::Abort, fx),
+            // The participant is uncertain and must wait. The coordinator retransmits the decision until it is
+            // acknowledged.
             (None, false) if self.log.has_voted => (),
-            (None, false) => self.decide(Outcome::Abort, fx),
+            (None, false) => self.decide(TransactionOutcome::Abort, fx),
         }
     }
 
-    fn on_proposal(&mut self, proposal: Outcome, fx: &mut impl Effects<Self>) {
-        match (proposal, self.coordinates(fx)) {
-            (Outcome::Abort, true) => return self.conclude(Outcome::Abort, fx),
-            (Outcome::Abort, false) => {
-                self.decide(Outcome::Abort, fx);
+    fn on_proposal(&mut self, proposal: TransactionOutcome, fx: &mut impl Effects<Self>) {
+        match (proposal, self.is_coordinator(fx)) {
+            (TransactionOutcome::Abort, true) => {
+                return self.decide_and_broadcast(TransactionOutcome::Abort, fx);
+            }
+            (TransactionOutcome::Abort, false) => {
+                self.decide(TransactionOutcome::Abort, fx);
                 return self.vote(fx);
             }
-            (Outcome::Commit, true) => {
+            (TransactionOutcome::Commit, true) => {
                 fx.send(Group::Others, TwoPhaseMessage::Prepare);
-                fx.arm(TwoPhaseTimer::Retry, self.settings.retry);
+                fx.arm(TwoPhaseTimer::Retry, self.settings.retry_interval);
             }
-            (Outcome::Commit, false) => self.vote(fx),
+            (TransactionOutcome::Commit, false) => self.vote(fx),
         }
         fx.arm(TwoPhaseTimer::Patience, self.settings.timeout);
         self.count_votes(fx);
     }
 
-    fn coordinates(&self, fx: &mut impl Effects<Self>) -> bool {
+    fn is_coordinator(&self, fx: &mut impl Effects<Self>) -> bool {
         fx.me() == self.settings.coordinator
     }
 
-    /// Answers the coordinator, if it has asked and there is an answer.
+    /// Sends the vote, once the coordinator has requested it and the vote is known.
     fn vote(&mut self, fx: &mut impl Effects<Self>) {
         let vote = match (self.log, self.proposal) {
-            (log, _) if log.decision == Some(Outcome::Abort) => Outcome::Abort,
-            (log, proposal) if log.has_voted || proposal.is_some() => Outcome::Commit,
+            (log, _) if log.decision == Some(TransactionOutcome::Abort) => {
+                TransactionOutcome::Abort
+            }
+            (log, proposal) if log.has_voted || proposal.is_some() => TransactionOutcome::Commit,
             _ => return,
         };
-        if !self.is_asked {
+        if !self.vote_requested {
             return;
         }
-        if vote == Outcome::Commit && !self.log.has_voted {
-            self.write(Record::Voted, fx);
+        if vote == TransactionOutcome::Commit && !self.log.has_voted {
+            self.persist(TransactionLogRecord::Voted, fx);
         }
         fx.send(self.settings.coordinator, TwoPhaseMessage::Vote(vote));
     }
 
-    fn on_silence(&mut self, fx: &mut impl Effects<Self>) {
+    fn on_timeout(&mut self, fx: &mut impl Effects<Self>) {
         if self.log.decision.is_some() {
             return;
         }
-        if self.coordinates(fx) {
-            self.conclude(Outcome::Abort, fx);
+        if self.is_coordinator(fx) {
+            self.decide_and_broadcast(TransactionOutcome::Abort, fx);
         } else if self.log.has_voted {
             fx.mark("blocked");
         } else {
-            self.decide(Outcome::Abort, fx);
+            self.decide(TransactionOutcome::Abort, fx);
         }
     }
 
-    fn decide(&mut self, decision: Outcome, fx: &mut impl Effects<Self>) {
+    fn decide(&mut self, decision: TransactionOutcome, fx: &mut impl Effects<Self>) {
         if self.log.decision.is_none() {
-            self.write(Record::Decided(decision), fx);
+            self.persist(TransactionLogRecord::Decided(decision), fx);
             fx.disarm(TwoPhaseTimer::Patience);
             fx.indicate(Decide(decision));
         }
     }
 
-    /// Changes what is on the disk, and the same in memory.
-    fn write(&mut self, record: Record, fx: &mut impl Effects<Self>) {
+    /// Applies a record to the in-memory log and persists it.
+    fn persist(&mut self, record: TransactionLogRecord, fx: &mut impl Effects<Self>) {
         self.log.apply(record);
         fx.persist(record);
     }
 }
 
-/// The coordinator.
+/// Coordinator role.
 impl<Q: AtLeast<FairLoss>> TwoPhase<Q> {
-    fn on_vote(&mut self, from: NodeId, vote: Outcome, fx: &mut impl Effects<Self>) {
-        if !self.coordinates(fx) || self.log.decision.is_some() {
+    fn on_vote(&mut self, from: NodeId, vote: TransactionOutcome, fx: &mut impl Effects<Self>) {
+        if !self.is_coordinator(fx) || self.log.decision.is_some() {
             return;
         }
-        if vote == Outcome::Abort {
-            return self.conclude(Outcome::Abort, fx);
+        if vote == TransactionOutcome::Abort {
+            return self.decide_and_broadcast(TransactionOutcome::Abort, fx);
         }
-        self.answered.insert(from);
+        self.responders.insert(from);
         self.count_votes(fx);
     }
 
     fn count_votes(&mut self, fx: &mut impl Effects<Self>) {
-        if self.coordinates(fx) && self.have_all_answered(fx) {
-            self.conclude(Outcome::Commit, fx);
+        if self.is_coordinator(fx) && self.all_responded(fx) {
+            self.decide_and_broadcast(TransactionOutcome::Commit, fx);
         }
     }
 
-    fn have_all_answered(&self, fx: &mut impl Effects<Self>) -> bool {
-        self.answered.len() + 1 >= fx.nodes() as usize
+    fn all_responded(&self, fx: &mut impl Effects<Self>) -> bool {
+        self.responders.len() + 1 >= fx.nodes() as usize
     }
 
-    /// Decides for all.
-    fn conclude(&mut self, decision: Outcome, fx: &mut impl Effects<Self>) {
+    /// Decides and broadcasts the decision.
+    fn decide_and_broadcast(&mut self, decision: TransactionOutcome, fx: &mut impl Effects<Self>) {
         self.decide(decision, fx);
-        self.spread(decision, fx);
+        self.broadcast_decision(decision, fx);
     }
 
-    fn spread(&mut self, decision: Outcome, fx: &mut impl Effects<Self>) {
-        self.answered.clear();
+    fn broadcast_decision(&mut self, decision: TransactionOutcome, fx: &mut impl Effects<Self>) {
+        self.responders.clear();
         fx.send(Group::Others, TwoPhaseMessage::Decision(decision));
-        fx.arm(TwoPhaseTimer::Retry, self.settings.retry);
+        fx.arm(TwoPhaseTimer::Retry, self.settings.retry_interval);
     }
 
     fn on_ack(&mut self, from: NodeId, fx: &mut impl Effects<Self>) {
-        if self.coordinates(fx) && self.log.decision.is_some() {
-            self.answered.insert(from);
-            if self.have_all_answered(fx) {
+        if self.is_coordinator(fx) && self.log.decision.is_some() {
+            self.responders.insert(from);
+            if self.all_responded(fx) {
                 fx.disarm(TwoPhaseTimer::Retry);
             }
         }
     }
 
-    fn say_again(&mut self, fx: &mut impl Effects<Self>) {
+    fn retransmit(&mut self, fx: &mut impl Effects<Self>) {
         let msg = match self.log.decision {
             Some(decision) => TwoPhaseMessage::Decision(decision),
             None => TwoPhaseMessage::Prepare,
         };
         for node in (0..fx.nodes()).map(NodeId) {
-            if node != fx.me() && !self.answered.contains(&node) {
+            if node != fx.me() && !self.responders.contains(&node) {
                 fx.send(node, msg);
             }
         }
-        fx.arm(TwoPhaseTimer::Retry, self.settings.retry);
+        fx.arm(TwoPhaseTimer::Retry, self.settings.retry_interval);
     }
 }
 
@@ -328,83 +338,111 @@ mod tests {
     use super::*;
     use TwoPhaseMessage::{Ack, Decision, Prepare, Vote};
     use alloc::vec::Vec;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
-    type Member = TwoPhase<FairLoss>;
+    type Process = TwoPhase<FairLoss>;
 
-    const RETRY: Span = Span::from_millis(100);
-    const TIMEOUT: Span = Span::from_secs(1);
+    const RETRY: SimDuration = SimDuration::from_millis(100);
+    const TIMEOUT: SimDuration = SimDuration::from_secs(1);
 
-    /// Process 0 of 3.
-    fn member(coordinator: u32) -> Rig<Member> {
-        Rig::new(TwoPhase::new(TwoPhaseSettings {
+    /// Returns process 0 of 3.
+    fn process(coordinator: u32) -> TestHarness<Process> {
+        TestHarness::new(TwoPhase::new(TwoPhaseSettings {
             coordinator: NodeId(coordinator),
             timeout: TIMEOUT,
-            retry: RETRY,
+            retry_interval: RETRY,
         }))
     }
 
-    fn hear(rig: &mut Rig<Member>, from: u32, msg: TwoPhaseMessage) -> Vec<Effect<Member>> {
+    fn receive(
+        harness: &mut TestHarness<Process>,
+        from: u32,
+        msg: TwoPhaseMessage,
+    ) -> Vec<Effect<Process>> {
         let from = NodeId(from);
-        rig.indication(Arrival { from, msg }).effects()
+        harness.indication(Arrival { from, msg }).effects()
     }
 
-    fn send(to: impl Into<Group>, msg: TwoPhaseMessage) -> Effect<Member> {
+    fn send(to: impl Into<Group>, msg: TwoPhaseMessage) -> Effect<Process> {
         let to = to.into();
         Effect::Request(Transmit { to, msg })
     }
 
     #[test]
-    fn the_coordinator_commits_if_all_agree_and_repeats_it_until_all_know() {
-        let mut rig = member(0);
-        let first = rig.boot().request(Propose(Outcome::Commit)).effects();
+    fn coordinator_commits_on_unanimous_votes_and_retries_until_acked() {
+        let mut harness = process(0);
+        let first = harness
+            .boot()
+            .request(Propose(TransactionOutcome::Commit))
+            .effects();
         assert_eq!(first[0], send(Group::Others, Prepare));
-        assert_eq!(hear(&mut rig, 1, Vote(Outcome::Commit)), []);
-        let again = rig.timer(TwoPhaseTimer::Retry).effects();
-        assert_eq!(again[0], send(NodeId(2), Prepare));
         assert_eq!(
-            hear(&mut rig, 2, Vote(Outcome::Commit)),
+            receive(&mut harness, 1, Vote(TransactionOutcome::Commit)),
+            []
+        );
+        let retransmitted = harness.timer(TwoPhaseTimer::Retry).effects();
+        assert_eq!(retransmitted[0], send(NodeId(2), Prepare));
+        assert_eq!(
+            receive(&mut harness, 2, Vote(TransactionOutcome::Commit)),
             [
-                Effect::Persist(Record::Decided(Outcome::Commit)),
+                Effect::Persist(TransactionLogRecord::Decided(TransactionOutcome::Commit)),
                 Effect::Disarm(TwoPhaseTimer::Patience),
-                Effect::Indicate(Decide(Outcome::Commit)),
-                send(Group::Others, Decision(Outcome::Commit)),
+                Effect::Indicate(Decide(TransactionOutcome::Commit)),
+                send(Group::Others, Decision(TransactionOutcome::Commit)),
                 Effect::Arm(TwoPhaseTimer::Retry, RETRY),
             ]
         );
-        assert_eq!(hear(&mut rig, 1, Ack), []);
-        let done = hear(&mut rig, 2, Ack);
+        assert_eq!(receive(&mut harness, 1, Ack), []);
+        let done = receive(&mut harness, 2, Ack);
         assert_eq!(done, [Effect::Disarm(TwoPhaseTimer::Retry)]);
     }
 
-    /// The vote is on the disk first: the process must not forget that it is bound.
+    /// A participant persists its vote before sending it, so that the vote is still binding after a crash.
     #[test]
-    fn who_has_voted_waits_and_who_has_not_may_abort() {
-        let mut rig = member(1);
-        rig.boot().request(Propose(Outcome::Commit)).effects();
-        let alone = rig.clone().timer(TwoPhaseTimer::Patience).effects();
-        assert_eq!(alone[2], Effect::Indicate(Decide(Outcome::Abort)));
-        let voted = hear(&mut rig, 1, Prepare);
-        let vote = send(NodeId(1), Vote(Outcome::Commit));
-        assert_eq!(voted, [Effect::Persist(Record::Voted), vote.clone()]);
-        assert_eq!(rig.timer(TwoPhaseTimer::Patience).effects(), []);
-        assert_eq!(rig.marks(), ["blocked"]);
-        let (mut disk, incarnation) = (Log::default(), 1);
-        disk.apply(Record::Voted);
-        let mut rig = member(1);
-        assert_eq!(rig.boot_with(Boot { disk, incarnation }).effects(), []);
-        assert_eq!(hear(&mut rig, 1, Prepare), [vote]);
-        let told = hear(&mut rig, 1, Decision(Outcome::Commit));
-        assert_eq!(told.last(), Some(&send(NodeId(1), Ack)));
-        assert_eq!(hear(&mut rig, 2, Decision(Outcome::Abort)), []);
+    fn participant_aborts_before_voting_and_blocks_after() {
+        let mut harness = process(1);
+        harness
+            .boot()
+            .request(Propose(TransactionOutcome::Commit))
+            .effects();
+        let timed_out = harness.clone().timer(TwoPhaseTimer::Patience).effects();
+        assert_eq!(
+            timed_out[2],
+            Effect::Indicate(Decide(TransactionOutcome::Abort))
+        );
+        let voted = receive(&mut harness, 1, Prepare);
+        let vote = send(NodeId(1), Vote(TransactionOutcome::Commit));
+        assert_eq!(
+            voted,
+            [Effect::Persist(TransactionLogRecord::Voted), vote.clone()]
+        );
+        assert_eq!(harness.timer(TwoPhaseTimer::Patience).effects(), []);
+        assert_eq!(harness.marks(), ["blocked"]);
+        let (mut disk, incarnation) = (TransactionLog::default(), 1);
+        disk.apply(TransactionLogRecord::Voted);
+        let mut harness = process(1);
+        assert_eq!(harness.boot_with(Boot { disk, incarnation }).effects(), []);
+        assert_eq!(receive(&mut harness, 1, Prepare), [vote]);
+        let effects = receive(&mut harness, 1, Decision(TransactionOutcome::Commit));
+        assert_eq!(effects.last(), Some(&send(NodeId(1), Ack)));
+        assert_eq!(
+            receive(&mut harness, 2, Decision(TransactionOutcome::Abort)),
+            []
+        );
     }
 
     #[test]
-    fn a_coordinator_that_recovers_without_a_decision_aborts() {
-        let (disk, incarnation) = (Log::default(), 1);
-        let mut rig = member(0);
-        let effects = rig.boot_with(Boot { disk, incarnation }).effects();
-        assert_eq!(effects[2], Effect::Indicate(Decide(Outcome::Abort)));
-        assert_eq!(effects[3], send(Group::Others, Decision(Outcome::Abort)));
+    fn restarted_coordinator_without_decision_aborts() {
+        let (disk, incarnation) = (TransactionLog::default(), 1);
+        let mut harness = process(0);
+        let effects = harness.boot_with(Boot { disk, incarnation }).effects();
+        assert_eq!(
+            effects[2],
+            Effect::Indicate(Decide(TransactionOutcome::Abort))
+        );
+        assert_eq!(
+            effects[3],
+            send(Group::Others, Decision(TransactionOutcome::Abort))
+        );
     }
 }

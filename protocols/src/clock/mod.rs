@@ -1,6 +1,6 @@
-//! Logical time: clocks, and a layer that stamps what passes through a stack.
+//! Logical clocks, and a layer that timestamps broadcasts and deliveries.
 
-mod stamping;
+mod timestamping;
 
 pub use abstractions::clock::*;
-pub use stamping::Stamping;
+pub use timestamping::Timestamping;

@@ -1,13 +1,17 @@
-//! Ben-Or's algorithm: where processes cannot agree, they toss coins until they do.
+//! Ben-Or's randomized binary consensus: processes that disagree toss coins until they converge on a value.
 //!
-//! Source: Ben-Or 1983 ("Another advantage of free choice"), protocol A, for processes that crash. Needs perfect links, offers
-//! randomized consensus on a bit. Cost without failures: 2n(n−1) messages a round, and two message delays; one round if all propose
-//! the same. Model: crash-stop, asynchronous, f < n/2. Who recovers from a crash has forgotten what it said, and keeps silent.
-//! Where it fails: if half of the processes are gone nobody decides. With thresholds that half of them can reach, two halves decide
-//! differently.
+//! Source: Ben-Or 1983 ("Another advantage of free choice"), protocol A, for crash faults.
 //!
-//! A process that is not asked takes over the first value that it hears of. One that has decided takes part in another round only if
-//! somebody begins it: so the algorithm falls silent.
+//! * Requires perfect links. Provides randomized consensus on a bit.
+//! * Cost without failures: 2n(n−1) messages and two message delays per round. One round suffices if all processes
+//!   propose the same value.
+//! * Fault model: asynchronous, crash-stop, f < n/2. A restarted process has lost its state, so it no longer
+//!   participates.
+//! * Limitations: no process decides if half of them have crashed. If the thresholds are low enough for half of the
+//!   processes to reach them, the two halves can decide differently.
+//!
+//! A process without a proposal adopts the first value that it receives. After deciding, a process joins another round
+//! only if some other process starts it, so the algorithm eventually becomes quiescent.
 
 use core::fmt;
 use core::marker::PhantomData;
@@ -18,45 +22,45 @@ use abstractions::consensus::{Bit, Consensus, Decide, Propose, Randomized};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-/// The settings, the same at all processes.
+/// Settings for Ben-Or's algorithm. All processes must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Settings {
-    /// How many processes may crash (f): a process waits for all but so many. `None`: as many as there may be, with n > 2f.
+    /// Number of crashes to tolerate (f). Each phase waits for n − f messages. `None` means the largest f with n > 2f.
     pub faulty: Option<u32>,
-    /// A mistake to be made.
+    /// Deliberate bug to enable, if any.
     pub bug: Option<Bug>,
 }
 
 impl Settings {
-    /// How many of so many processes may crash.
+    /// Returns the number of crashes to tolerate in a cluster of `nodes` nodes.
     #[must_use]
     pub fn faulty(&self, nodes: u32) -> u32 {
         self.faulty.unwrap_or(nodes.saturating_sub(1) / 2)
     }
 }
 
-/// A mistake. Its name says what a process does.
+/// A deliberate bug, named after the faulty behavior.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Bug {
-    /// It takes a majority of those it hears for a majority of all.
+    /// A process requires only a majority of the messages that it received, instead of a majority of all processes.
     CountsThoseHeard,
 }
 
-/// What processes say to each other.
+/// A message of Ben-Or's algorithm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message {
-    /// In this round I stand for this.
+    /// Phase 1: the sender's current estimate. The paper writes it as (1, r, v).
     Report {
-        /// The round, from 1.
+        /// The round number, starting at 1.
         round: u32,
-        /// The value.
+        /// The sender's estimate.
         value: Bit,
     },
-    /// In this round a majority stands for this, or I have heard of none.
+    /// Phase 2: the value that a majority reported, if any. The paper writes it as (2, r, v, D) or (2, r, ?).
     Proposal {
-        /// The round.
+        /// The round number, starting at 1.
         round: u32,
-        /// The value.
+        /// The majority value, or `None` if the sender saw no majority.
         value: Option<Bit>,
     },
 }
@@ -74,27 +78,29 @@ impl fmt::Display for Message {
     }
 }
 
-/// Who is further ahead has sent nonsense: all rounds before would have been undecided.
-const ROUNDS_AHEAD: u32 = 10_000;
+/// Maximum number of rounds by which a valid message can be ahead. In practice, a decision is reached long before that.
+const MAX_ROUNDS_AHEAD: u32 = 10_000;
 
-/// A process that takes part in one decision on a bit, over links `Q`.
+/// A process in one instance of Ben-Or's algorithm, over links `Q`.
 ///
-/// It marks `coin_tossed`, and `consensus_message_refused` for what nobody can have meant.
+/// Marks:
+/// * `coin_tossed`: the process chose its next estimate at random.
+/// * `consensus_message_refused`: the process dropped an invalid message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct BenOr<Q> {
     settings: Settings,
-    stage: Stage,
-    /// The round that it is in, or would be in next.
+    status: Status,
+    /// The current round, or the next one while the process is idle.
     round: u32,
-    /// What it stands for, since it has begun.
-    value: Option<Bit>,
+    /// The current estimate. `None` until the process joins its first round.
+    estimate: Option<Bit>,
     has_decided: bool,
-    /// What it was told in this round and later ones.
-    heard: BTreeMap<(u32, Phase), BTreeMap<NodeId, Option<Bit>>>,
+    /// Values received for the current round and later rounds, by round, phase and sender.
+    received: BTreeMap<(u32, Phase), BTreeMap<NodeId, Option<Bit>>>,
     link: PhantomData<fn() -> Q>,
 }
 
-/// The halves of a round.
+/// The two phases of a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum Phase {
     Reports,
@@ -102,26 +108,26 @@ enum Phase {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Stage {
-    /// It takes part in no round, until somebody else begins one.
-    Resting,
-    /// It waits for what the others say.
-    Hearing(Phase),
-    /// It has been down, and could only contradict itself.
-    Gone,
+enum Status {
+    /// Not in a round. The process waits for a proposal, or for another process to start a round.
+    Idle,
+    /// Waiting for n − f messages of this phase.
+    Collecting(Phase),
+    /// Restarted after a crash. The process sends nothing, because it could contradict its earlier messages.
+    Crashed,
 }
 
 impl<Q> BenOr<Q> {
-    /// A process that stands for nothing yet.
+    /// Creates a process that has no estimate yet.
     #[must_use]
     pub const fn new(settings: Settings) -> Self {
         BenOr {
             settings,
-            stage: Stage::Resting,
+            status: Status::Idle,
             round: 1,
-            value: None,
+            estimate: None,
             has_decided: false,
-            heard: BTreeMap::new(),
+            received: BTreeMap::new(),
             link: PhantomData,
         }
     }
@@ -135,14 +141,14 @@ impl<Q: AtLeast<Perfect>> Protocol for BenOr<Q> {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(boot) if boot.is_recovery() => self.stage = Stage::Gone,
+            Event::Boot(boot) if boot.is_recovery() => self.status = Status::Crashed,
             Event::Boot(_) => (),
-            _ if self.stage == Stage::Gone => (),
+            _ if self.status == Status::Crashed => (),
             Event::Request(Propose(value)) => {
-                if self.value.is_none() {
-                    self.value = Some(value);
-                    self.report(fx);
-                    self.go_on(fx);
+                if self.estimate.is_none() {
+                    self.estimate = Some(value);
+                    self.start_round(fx);
+                    self.advance(fx);
                 }
             }
             Event::Indication(Arrival { from, msg }) => self.on_message(from, msg, fx),
@@ -157,74 +163,80 @@ impl<Q: AtLeast<Perfect>> BenOr<Q> {
             Message::Report { round, value } => (round, Phase::Reports, Some(value)),
             Message::Proposal { round, value } => (round, Phase::Proposals, value),
         };
-        let last = self.round.saturating_add(ROUNDS_AHEAD);
+        let last = self.round.saturating_add(MAX_ROUNDS_AHEAD);
         if from.0 >= fx.nodes() || !(1..=last).contains(&round) {
             return fx.mark("consensus_message_refused");
         }
-        // Whoever is slower than the others is not waited for.
+        // Ignore messages from rounds that are already complete.
         if round < self.round {
             return;
         }
-        let said = self.heard.entry((round, phase)).or_default();
-        said.entry(from).or_insert(value);
-        if self.stage == Stage::Resting && phase == Phase::Reports {
-            self.value = self.value.or(value);
-            self.report(fx);
+        let values = self.received.entry((round, phase)).or_default();
+        values.entry(from).or_insert(value);
+        if self.status == Status::Idle && phase == Phase::Reports {
+            self.estimate = self.estimate.or(value);
+            self.start_round(fx);
         }
-        self.go_on(fx);
+        self.advance(fx);
     }
 
-    /// Begins a round.
-    fn report(&mut self, fx: &mut impl Effects<Self>) {
-        if let Some(value) = self.value {
-            self.stage = Stage::Hearing(Phase::Reports);
+    /// Starts a round by broadcasting the current estimate.
+    fn start_round(&mut self, fx: &mut impl Effects<Self>) {
+        if let Some(value) = self.estimate {
+            self.status = Status::Collecting(Phase::Reports);
             let round = self.round;
             fx.send(Group::All, Message::Report { round, value });
         }
     }
 
-    /// Takes every step for which it has heard of enough.
-    fn go_on(&mut self, fx: &mut impl Effects<Self>) {
+    /// Completes each phase for which n − f messages have arrived.
+    fn advance(&mut self, fx: &mut impl Effects<Self>) {
         let nodes = fx.nodes();
         let faulty = self.settings.faulty(nodes);
-        let due = nodes.saturating_sub(faulty).max(1) as usize;
-        while let Stage::Hearing(phase) = self.stage {
-            let Some(said) = self.heard.get(&(self.round, phase)) else {
+        let threshold = nodes.saturating_sub(faulty).max(1) as usize;
+        while let Status::Collecting(phase) = self.status {
+            let Some(values) = self.received.get(&(self.round, phase)) else {
                 return;
             };
-            if said.len() < due {
+            if values.len() < threshold {
                 return;
             }
-            let of = |value| said.values().filter(|said| **said == Some(value)).count();
-            let counted = (of(Bit::Zero), of(Bit::One));
-            let (most, count) = match counted {
+            let count_of = |value| {
+                values
+                    .values()
+                    .filter(|values| **values == Some(value))
+                    .count()
+            };
+            let counted = (count_of(Bit::Zero), count_of(Bit::One));
+            let (most_common, count) = match counted {
                 (zeros, ones) if ones > zeros => (Bit::One, ones),
                 (zeros, _) => (Bit::Zero, zeros),
             };
             let all = match self.settings.bug {
-                Some(Bug::CountsThoseHeard) => said.len(),
+                Some(Bug::CountsThoseHeard) => values.len(),
                 None => nodes as usize,
             };
             match phase {
                 Phase::Reports => {
-                    let value = (2 * count > all).then_some(most);
+                    let value = (2 * count > all).then_some(most_common);
                     let round = self.round;
-                    self.stage = Stage::Hearing(Phase::Proposals);
+                    self.status = Status::Collecting(Phase::Proposals);
                     fx.send(Group::All, Message::Proposal { round, value });
                 }
                 Phase::Proposals => {
-                    let enough = match self.settings.bug {
+                    let can_decide = match self.settings.bug {
                         Some(Bug::CountsThoseHeard) => 2 * count > all,
                         None => count > faulty as usize,
                     };
-                    self.end_round((count > 0).then_some(most), enough, fx);
+                    self.end_round((count > 0).then_some(most_common), can_decide, fx);
                 }
             }
         }
     }
 
-    /// A round is over: `proposed` was proposed in it, perhaps by `enough` to decide.
-    fn end_round(&mut self, proposed: Option<Bit>, enough: bool, fx: &mut impl Effects<Self>) {
+    /// Ends the round. Adopts `proposed` as the next estimate, or tosses a coin if it is `None`. Decides if
+    /// `can_decide` is set.
+    fn end_round(&mut self, proposed: Option<Bit>, can_decide: bool, fx: &mut impl Effects<Self>) {
         let value = proposed.unwrap_or_else(|| {
             fx.mark("coin_tossed");
             match fx.pick("coin", 2) {
@@ -232,17 +244,18 @@ impl<Q: AtLeast<Perfect>> BenOr<Q> {
                 _ => Bit::One,
             }
         });
-        self.value = Some(value);
-        if enough && !self.has_decided {
+        self.estimate = Some(value);
+        if can_decide && !self.has_decided {
             self.has_decided = true;
             fx.indicate(Decide(value));
         }
         self.round += 1;
-        self.heard = self.heard.split_off(&(self.round, Phase::Reports));
-        // All who go on will decide the same in the next round: it takes place if somebody needs it.
-        self.stage = Stage::Resting;
-        if !self.has_decided || self.heard.contains_key(&(self.round, Phase::Reports)) {
-            self.report(fx);
+        self.received = self.received.split_off(&(self.round, Phase::Reports));
+        // After a decision, all other processes decide the same value by the next round. Join that round only if one
+        // of them needs it.
+        self.status = Status::Idle;
+        if !self.has_decided || self.received.contains_key(&(self.round, Phase::Reports)) {
+            self.start_round(fx);
         }
     }
 }
@@ -251,22 +264,26 @@ impl<Q: AtLeast<Perfect>> BenOr<Q> {
 mod tests {
     use super::*;
     use alloc::vec::Vec;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
-    type Member = BenOr<Perfect>;
+    type Process = BenOr<Perfect>;
 
-    /// Process 0 of 3, of which one may crash.
-    fn member() -> Rig<Member> {
+    /// Returns process 0 of 3, with f = 1.
+    fn process() -> TestHarness<Process> {
         let settings = Settings {
             faulty: None,
             bug: None,
         };
-        Rig::new(BenOr::new(settings))
+        TestHarness::new(BenOr::new(settings))
     }
 
-    fn hear(rig: &mut Rig<Member>, from: u32, msg: Message) -> Vec<Effect<Member>> {
+    fn receive(
+        harness: &mut TestHarness<Process>,
+        from: u32,
+        msg: Message,
+    ) -> Vec<Effect<Process>> {
         let from = NodeId(from);
-        rig.indication(Arrival { from, msg }).effects()
+        harness.indication(Arrival { from, msg }).effects()
     }
 
     fn report(round: u32, value: Bit) -> Message {
@@ -277,62 +294,63 @@ mod tests {
         Message::Proposal { round, value }
     }
 
-    fn all(msg: Message) -> Effect<Member> {
+    fn all(msg: Message) -> Effect<Process> {
         let to = Group::All;
         Effect::Request(Transmit { to, msg })
     }
 
     #[test]
-    fn equal_values_are_decided_in_the_first_round() {
-        let mut rig = member();
-        let first = rig.boot().request(Propose(Bit::One)).effects();
+    fn unanimous_proposals_decide_in_first_round() {
+        let mut harness = process();
+        let first = harness.boot().request(Propose(Bit::One)).effects();
         assert_eq!(first, [all(report(1, Bit::One))]);
-        assert_eq!(hear(&mut rig, 0, report(1, Bit::One)), []);
-        let second = hear(&mut rig, 2, report(1, Bit::One));
+        assert_eq!(receive(&mut harness, 0, report(1, Bit::One)), []);
+        let second = receive(&mut harness, 2, report(1, Bit::One));
         assert_eq!(second, [all(proposal(1, Some(Bit::One)))]);
-        assert_eq!(hear(&mut rig, 0, proposal(1, Some(Bit::One))), []);
-        let decided = hear(&mut rig, 2, proposal(1, Some(Bit::One)));
+        assert_eq!(receive(&mut harness, 0, proposal(1, Some(Bit::One))), []);
+        let decided = receive(&mut harness, 2, proposal(1, Some(Bit::One)));
         assert_eq!(decided, [Effect::Indicate(Decide(Bit::One))]);
-        // Somebody has heard of one proposal only, and needs another round.
-        let again = hear(&mut rig, 1, report(2, Bit::One));
+        // Another process received only one proposal for the value, so it needs another round.
+        let again = receive(&mut harness, 1, report(2, Bit::One));
         assert_eq!(again, [all(report(2, Bit::One))]);
     }
 
-    /// One proposal is not enough to decide, but nobody can have decided differently.
+    /// One proposal is not enough to decide, but it shows that no process has decided the other value.
     #[test]
-    fn takes_over_what_is_proposed_and_else_tosses_a_coin() {
+    fn adopts_proposed_value_or_tosses_coin() {
         for (proposed, next) in [(Some(Bit::One), Bit::One), (None, Bit::Zero)] {
-            let mut rig = member();
-            rig.choices(&[0])
+            let mut harness = process();
+            harness
+                .choices(&[0])
                 .boot()
                 .request(Propose(Bit::Zero))
                 .effects();
-            hear(&mut rig, 0, report(1, Bit::Zero));
-            let other = hear(&mut rig, 1, report(1, Bit::One));
+            receive(&mut harness, 0, report(1, Bit::Zero));
+            let other = receive(&mut harness, 1, report(1, Bit::One));
             assert_eq!(other, [all(proposal(1, None))]);
-            hear(&mut rig, 0, proposal(1, None));
-            let ended = hear(&mut rig, 2, proposal(1, proposed));
+            receive(&mut harness, 0, proposal(1, None));
+            let ended = receive(&mut harness, 2, proposal(1, proposed));
             assert_eq!(ended, [all(report(2, next))]);
         }
     }
 
     #[test]
-    fn takes_part_without_being_asked_and_never_after_a_crash() {
-        let mut rig = member();
-        let joined = hear(rig.boot(), 1, report(1, Bit::One));
+    fn joins_without_proposal_but_not_after_restart() {
+        let mut harness = process();
+        let joined = receive(harness.boot(), 1, report(1, Bit::One));
         assert_eq!(joined, [all(report(1, Bit::One))]);
-        assert_eq!(rig.request(Propose(Bit::Zero)).effects(), []);
+        assert_eq!(harness.request(Propose(Bit::Zero)).effects(), []);
         let (disk, incarnation) = ((), 1);
-        rig.boot_with(Boot { disk, incarnation });
-        assert_eq!(hear(&mut rig, 2, report(1, Bit::One)), []);
+        harness.boot_with(Boot { disk, incarnation });
+        assert_eq!(receive(&mut harness, 2, report(1, Bit::One)), []);
     }
 
     #[test]
-    fn refuses_what_nobody_sends() {
-        let mut rig = member();
+    fn drops_invalid_messages() {
+        let mut harness = process();
         for (from, round) in [(1, 0), (3, 1), (1, u32::MAX)] {
-            assert_eq!(hear(&mut rig, from, report(round, Bit::One)), []);
-            assert_eq!(rig.marks(), ["consensus_message_refused"]);
+            assert_eq!(receive(&mut harness, from, report(round, Bit::One)), []);
+            assert_eq!(harness.marks(), ["consensus_message_refused"]);
         }
     }
 }

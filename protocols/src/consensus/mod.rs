@@ -1,8 +1,8 @@
-//! Consensus: processes that propose different values decide on one of them.
+//! Consensus: processes propose values, and all decide on the same proposed value.
 //!
-//! No deterministic algorithm decides in every asynchronous run if a single process may crash (Fischer, Lynch and Paterson 1985).
-//! [`Paxos`] never decides wrongly, and decides once messages come in time; [`BenOr`] draws lots, and decides with probability 1
-//! however late they come.
+//! No deterministic algorithm terminates in every asynchronous execution if even one process may crash (the FLP result:
+//! Fischer, Lynch and Paterson 1985). [`Paxos`] is always safe, and terminates once message delays are bounded.
+//! [`BenOr`] is randomized, and terminates with probability 1 under any message delays.
 
 mod ben_or;
 mod paxos;
@@ -10,6 +10,6 @@ mod paxos;
 pub use abstractions::consensus::*;
 pub use ben_or::{BenOr, Bug as BenOrBug, Message as BenOrMessage, Settings as BenOrSettings};
 pub use paxos::{
-    Ballot, Bug as PaxosBug, Message as PaxosMessage, Paxos, Retry, Settings as PaxosSettings,
-    Stable, Vote, Write,
+    Ballot, Bug as PaxosBug, DiskWrite, Message as PaxosMessage, Paxos, PersistentState,
+    RetryTimer, Settings as PaxosSettings, Vote,
 };

@@ -1,41 +1,48 @@
-//! Exclude on timeout: whoever does not answer a heartbeat request within a period has crashed.
+//! Exclude on Timeout, a perfect failure detector. A process that does not reply to a heartbeat request within one
+//! period is considered crashed.
 //!
-//! Source: Cachin, Guerraoui, Rodrigues, Alg. 2.5. Needs perfect links, offers the perfect failure detector P (PFD1, PFD2).
-//! Cost: 2(N−1) messages a period and process, a request and a reply each, so 2N(N−1) in all. A crash is detected within
-//! two periods. Model: crash-stop, any number of crashes, synchronous: a period is at least as long as the longest round trip.
-//! Where it fails: a reply that comes later than that, from a slow process or over a slow link, is taken for a crash (PFD2
-//! fails), and never taken back. With a period that does not end, no crash is detected (PFD1 fails).
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 2.5. Uses perfect links. Implements the perfect failure detector P
+//! (PFD1, PFD2).
 //!
-//! Two things are not as published: a process does not ask itself, and asks no more whom it has detected. So a link that
-//! tries for ever has at most two requests to try. And who joins later is asked as soon as it has asked.
+//! Cost: 2(N−1) messages per process per period (a request and a reply for each peer), or 2N(N−1) in total. A crash is
+//! detected within two periods.
+//!
+//! Model: crash-stop, any number of crashes, synchronous. The period must be at least the maximum round-trip time.
+//!
+//! Limitations: a late reply from a slow process or link is treated as a crash, which violates PFD2. The detection is
+//! never revoked. With an infinite period, no crash is detected, which violates PFD1.
+//!
+//! Unlike in the book, a process sends no requests to itself or to processes that it has detected. A link that
+//! retransmits forever therefore has at most two outstanding requests per crashed process. A process that joins later
+//! is monitored once its first message arrives.
 
 use alloc::collections::BTreeSet;
 use core::fmt;
 use core::marker::PhantomData;
 
-use abstractions::detector::{Accurate, Detector, Opinion};
+use abstractions::detector::{Accurate, Detector, DetectorEvent};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-/// What the layer puts on the wire.
+/// A wire message of the request-reply failure detectors.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Heartbeat {
-    /// Are you alive?
+pub enum HeartbeatMessage {
+    /// A request for a heartbeat.
     HeartbeatRequest,
-    /// I am.
+    /// The reply to a heartbeat request.
     HeartbeatReply,
 }
 
-impl fmt::Display for Heartbeat {
+impl fmt::Display for HeartbeatMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Heartbeat::HeartbeatRequest => "HeartbeatRequest",
-            Heartbeat::HeartbeatReply => "HeartbeatReply",
+            HeartbeatMessage::HeartbeatRequest => "HeartbeatRequest",
+            HeartbeatMessage::HeartbeatReply => "HeartbeatReply",
         })
     }
 }
 
-/// The timer of the layer: a period is over.
+/// The timer that fires at the end of each period.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Period;
 
@@ -45,23 +52,23 @@ impl fmt::Display for Period {
     }
 }
 
-/// One process. It marks `process_detected`.
+/// The perfect failure detector of one process. Records the mark `process_detected` for each detected crash.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ExcludeOnTimeout<Q> {
-    period: Span,
-    /// Who has answered in this period.
+    period: SimDuration,
+    /// Processes that have replied in the current period.
     alive: BTreeSet<NodeId>,
-    /// Who was detected; for good.
+    /// Processes detected as crashed. Detection is permanent.
     detected: BTreeSet<NodeId>,
-    /// Those who were not there at the start, and have asked since.
+    /// Processes that were not initial members and have since sent a message.
     joined: BTreeSet<NodeId>,
     link: PhantomData<fn() -> Q>,
 }
 
 impl<Q> ExcludeOnTimeout<Q> {
-    /// A process that asks the others every `period`, and has detected nobody.
+    /// Creates a detector that sends heartbeat requests once per `period`.
     #[must_use]
-    pub const fn every(period: Span) -> Self {
+    pub const fn every(period: SimDuration) -> Self {
         ExcludeOnTimeout {
             period,
             alive: BTreeSet::new(),
@@ -74,63 +81,63 @@ impl<Q> ExcludeOnTimeout<Q> {
 
 impl<Q: AtLeast<Perfect>> Protocol for ExcludeOnTimeout<Q> {
     type Offers = Detector<Accurate>;
-    type Needs = Link<Heartbeat, Q>;
+    type Needs = Link<HeartbeatMessage, Q>;
     type Timer = Period;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            // Nobody has been asked yet, so nobody can have failed to answer.
+            // No requests have been sent yet, so all processes count as alive in the first period.
             Event::Boot(_) => {
                 let me = fx.me();
                 self.alive.extend(others(me, fx.nodes()));
-                if !fx.is_founder(me) {
-                    self.greet(fx);
+                if !fx.is_initial_member(me) {
+                    self.announce_join(fx);
                 }
                 fx.arm(Period, self.period);
             }
             Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg }) => match msg {
-                Heartbeat::HeartbeatRequest => {
-                    if !fx.is_founder(from) && self.joined.insert(from) {
+                HeartbeatMessage::HeartbeatRequest => {
+                    if !fx.is_initial_member(from) && self.joined.insert(from) {
                         self.alive.insert(from);
                     }
-                    fx.send(from, Heartbeat::HeartbeatReply);
+                    fx.send(from, HeartbeatMessage::HeartbeatReply);
                 }
-                Heartbeat::HeartbeatReply => {
-                    if !fx.is_founder(from) {
+                HeartbeatMessage::HeartbeatReply => {
+                    if !fx.is_initial_member(from) {
                         self.joined.insert(from);
                     }
                     self.alive.insert(from);
                 }
             },
-            Event::Timer(Period) => self.on_period(fx),
+            Event::Timer(Period) => self.on_timeout(fx),
         }
     }
 }
 
 impl<Q: AtLeast<Perfect>> ExcludeOnTimeout<Q> {
-    /// Others who have joined do not know of this one yet, nor this one of them.
-    fn greet(&mut self, fx: &mut impl Effects<Self>) {
+    /// Sends a heartbeat request to every other non-founder, so that processes that join late discover each other.
+    fn announce_join(&mut self, fx: &mut impl Effects<Self>) {
         for node in others(fx.me(), fx.nodes()) {
-            if !fx.is_founder(node) {
-                fx.send(node, Heartbeat::HeartbeatRequest);
+            if !fx.is_initial_member(node) {
+                fx.send(node, HeartbeatMessage::HeartbeatRequest);
             }
         }
     }
 
-    fn on_period(&mut self, fx: &mut impl Effects<Self>) {
+    fn on_timeout(&mut self, fx: &mut impl Effects<Self>) {
         for node in others(fx.me(), fx.nodes()) {
-            let is_member = fx.is_founder(node) || self.joined.contains(&node);
+            let is_member = fx.is_initial_member(node) || self.joined.contains(&node);
             if !is_member || self.detected.contains(&node) {
                 continue;
             }
             if self.alive.contains(&node) {
-                fx.send(node, Heartbeat::HeartbeatRequest);
+                fx.send(node, HeartbeatMessage::HeartbeatRequest);
             } else {
                 self.detected.insert(node);
                 fx.mark("process_detected");
-                fx.indicate(Opinion::Suspect(node));
+                fx.indicate(DetectorEvent::Suspect(node));
             }
         }
         self.alive.clear();
@@ -138,7 +145,7 @@ impl<Q: AtLeast<Perfect>> ExcludeOnTimeout<Q> {
     }
 }
 
-/// Every process but `me`.
+/// Returns all processes except `me`.
 fn others(me: NodeId, nodes: u32) -> impl Iterator<Item = NodeId> {
     (0..nodes).map(NodeId).filter(move |node| *node != me)
 }
@@ -146,79 +153,89 @@ fn others(me: NodeId, nodes: u32) -> impl Iterator<Item = NodeId> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
-    const PERIOD: Span = Span::from_millis(100);
+    const PERIOD: SimDuration = SimDuration::from_millis(100);
 
     type Layer = ExcludeOnTimeout<Perfect>;
 
-    fn asks(node: u32) -> Effect<Layer> {
+    fn requests(node: u32) -> Effect<Layer> {
         Effect::Request(Transmit {
             to: NodeId(node).into(),
-            msg: Heartbeat::HeartbeatRequest,
+            msg: HeartbeatMessage::HeartbeatRequest,
         })
     }
 
-    fn reply(node: u32) -> Arrival<Heartbeat> {
+    fn reply(node: u32) -> Arrival<HeartbeatMessage> {
         Arrival {
             from: NodeId(node),
-            msg: Heartbeat::HeartbeatReply,
+            msg: HeartbeatMessage::HeartbeatReply,
         }
     }
 
     fn detects(node: u32) -> Effect<Layer> {
-        Effect::Indicate(Opinion::Suspect(NodeId(node)))
+        Effect::Indicate(DetectorEvent::Suspect(NodeId(node)))
     }
 
-    const NEXT: Effect<Layer> = Effect::Arm(Period, PERIOD);
+    const REARM_TIMER: Effect<Layer> = Effect::Arm(Period, PERIOD);
 
-    /// PFD1 Strong completeness: who has crashed before it was asked is detected one period after.
+    /// PFD1 Strong completeness: a crashed process is detected one period after the first request that it misses.
     #[test]
-    fn detects_who_does_not_answer_and_asks_it_no_more() {
-        let mut rig = Rig::new(Layer::every(PERIOD));
-        assert_eq!(rig.boot().effects(), [NEXT]);
-        assert_eq!(rig.timer(Period).effects(), [asks(1), asks(2), NEXT]);
-        rig.indication(reply(2));
-        assert_eq!(rig.timer(Period).effects(), [detects(1), asks(2), NEXT]);
-        assert_eq!(rig.marks(), ["process_detected"]);
-        rig.indication(reply(2));
-        assert_eq!(rig.timer(Period).effects(), [asks(2), NEXT]);
+    fn detects_unresponsive_process_and_stops_polling_it() {
+        let mut harness = TestHarness::new(Layer::every(PERIOD));
+        assert_eq!(harness.boot().effects(), [REARM_TIMER]);
+        assert_eq!(
+            harness.timer(Period).effects(),
+            [requests(1), requests(2), REARM_TIMER]
+        );
+        harness.indication(reply(2));
+        assert_eq!(
+            harness.timer(Period).effects(),
+            [detects(1), requests(2), REARM_TIMER]
+        );
+        assert_eq!(harness.marks(), ["process_detected"]);
+        harness.indication(reply(2));
+        assert_eq!(harness.timer(Period).effects(), [requests(2), REARM_TIMER]);
     }
 
-    /// A detected process that answers after all is a broken assumption; P has no way to take its word back.
+    /// A reply from a detected process means that the synchrony assumption was violated. P cannot revoke a detection.
     #[test]
-    fn never_takes_it_back() {
-        let mut rig = Rig::new(Layer::every(PERIOD));
-        rig.boot().timer(Period).timer(Period).effects();
-        rig.indication(reply(1)).indication(reply(2));
-        assert_eq!(rig.timer(Period).effects(), [NEXT]);
+    fn detection_is_permanent() {
+        let mut harness = TestHarness::new(Layer::every(PERIOD));
+        harness.boot().timer(Period).timer(Period).effects();
+        harness.indication(reply(1)).indication(reply(2));
+        assert_eq!(harness.timer(Period).effects(), [REARM_TIMER]);
     }
 
     #[test]
-    fn nobody_waits_for_who_has_not_joined_yet() {
-        let mut rig = Rig::new(Layer::every(PERIOD));
-        rig.env().newcomers = alloc::vec![NodeId(2)];
-        rig.boot().timer(Period).indication(reply(1)).effects();
-        assert_eq!(rig.timer(Period).effects(), [asks(1), NEXT]);
+    fn does_not_monitor_process_before_it_joins() {
+        let mut harness = TestHarness::new(Layer::every(PERIOD));
+        harness.env().late_joiners = alloc::vec![NodeId(2)];
+        harness.boot().timer(Period).indication(reply(1)).effects();
+        assert_eq!(harness.timer(Period).effects(), [requests(1), REARM_TIMER]);
         let from = NodeId(2);
-        let msg = Heartbeat::HeartbeatRequest;
-        rig.indication(Arrival { from, msg })
+        let msg = HeartbeatMessage::HeartbeatRequest;
+        harness
+            .indication(Arrival { from, msg })
             .indication(reply(1))
             .effects();
-        assert_eq!(rig.timer(Period).effects(), [asks(1), asks(2), NEXT]);
+        assert_eq!(
+            harness.timer(Period).effects(),
+            [requests(1), requests(2), REARM_TIMER]
+        );
     }
 
     #[test]
-    fn answers_whoever_asks() {
-        let mut rig = Rig::new(Layer::every(PERIOD));
-        let asked = Arrival {
+    fn replies_to_heartbeat_request() {
+        let mut harness = TestHarness::new(Layer::every(PERIOD));
+        let request = Arrival {
             from: NodeId(2),
-            msg: Heartbeat::HeartbeatRequest,
+            msg: HeartbeatMessage::HeartbeatRequest,
         };
-        let answer = Effect::Request(Transmit {
+        let response = Effect::Request(Transmit {
             to: NodeId(2).into(),
-            msg: Heartbeat::HeartbeatReply,
+            msg: HeartbeatMessage::HeartbeatReply,
         });
-        assert_eq!(rig.indication(asked).effects(), [answer]);
+        assert_eq!(harness.indication(request).effects(), [response]);
     }
 }

@@ -1,71 +1,80 @@
-//! Heartbeats: everybody tells everybody that it is alive, and suspects whoever has been silent for too long.
+//! An all-to-all heartbeat failure detector. Each process periodically sends heartbeats and suspects any peer whose
+//! heartbeats time out.
 //!
-//! Source: the common algorithm in Chen, Toueg, Aguilera 2002 (On the quality of service of failure detectors); what is
-//! *too long* is a [`TimeoutPolicy`]: a fixed time here, an estimate in `phi_accrual.rs`. Needs fair-loss links, offers ◇P as far
-//! as the timeout is longer than every silence of a correct process. Cost: N(N−1) messages an interval; a crash is found one
-//! timeout after the last heartbeat. Model: crash-stop, crash-recovery (a new life is heard of by its first heartbeat). Any
-//! number of crashes. Who leaves says so with its last heartbeat, and who joins is a member once it is heard of.
-//! Wrong about a correct process whose heartbeats are lost, delayed or cut off for longer than the timeout.
+//! Source: the "common algorithm" in Chen, Toueg and Aguilera, *On the Quality of Service of Failure Detectors* (2002).
+//! A [`TimeoutPolicy`] determines the timeout, which is either fixed or estimated (see `phi_accrual.rs`). Uses
+//! fair-loss links. Implements the eventually perfect failure detector ◇P, provided that the timeout exceeds every gap
+//! between the heartbeats of a correct process.
+//!
+//! Cost: N(N−1) messages per interval. A crash is detected one timeout after the last heartbeat.
+//!
+//! Model: crash-stop or crash-recovery, any number of crashes. A process that restarts or joins is recognized by its
+//! first heartbeat. A process that leaves announces this in its last heartbeat.
+//!
+//! Limitations: a correct process is falsely suspected if loss, delay or a partition interrupts its heartbeats for
+//! longer than the timeout.
 
 use core::fmt;
 use core::hash::Hash;
 
 use alloc::vec::Vec;
 
-use abstractions::detector::{Detector, EventuallyAccurate, Opinion};
+use abstractions::detector::{Detector, DetectorEvent, EventuallyAccurate};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-/// *I am alive*, for the so-manieth time. Numbers keep old heartbeats and copies from counting as new ones. The last number there is
-/// says farewell: nobody waits for another one.
+/// A heartbeat message.
+///
+/// The incarnation and sequence number let receivers discard stale and duplicate heartbeats. The sequence number
+/// `u32::MAX` announces that the sender is leaving, so receivers stop monitoring it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Alive {
-    /// How often the sender had been started before.
-    pub life: u32,
-    /// Which one of that life, from 1.
-    pub number: u32,
+    /// Number of times that the sender has restarted.
+    pub incarnation: u32,
+    /// Sequence number within the incarnation, starting at 1.
+    pub seq: u32,
 }
 
 impl Alive {
-    const FAREWELL: u32 = u32::MAX;
+    const LEAVING: u32 = u32::MAX;
 }
 
 impl fmt::Display for Alive {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.number == Alive::FAREWELL {
-            return write!(f, "Alive{{{}.last}}", self.life);
+        if self.seq == Alive::LEAVING {
+            return write!(f, "Alive{{{}.last}}", self.incarnation);
         }
-        write!(f, "Alive{{{}.{}}}", self.life, self.number)
+        write!(f, "Alive{{{}.{}}}", self.incarnation, self.seq)
     }
 }
 
-/// How long a process may be silent before it is suspected.
+/// A policy that computes the heartbeat timeout for one peer.
 pub trait TimeoutPolicy: Clone + Eq + Hash + fmt::Debug + 'static {
-    /// A heartbeat came so long after the one before it.
-    fn heard(&mut self, gap: Span);
+    /// Records the time between two consecutive heartbeats.
+    fn record_interval(&mut self, interval: SimDuration);
 
-    /// The longest silence after a heartbeat that is no reason for a suspicion.
-    fn limit(&self) -> Span;
+    /// Returns the time to wait after a heartbeat before suspecting the peer.
+    fn timeout(&self) -> SimDuration;
 }
 
-/// The same for ever: an agreed timeout.
+/// A constant timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct FixedTimeout(pub Span);
+pub struct FixedTimeout(pub SimDuration);
 
 impl TimeoutPolicy for FixedTimeout {
-    fn heard(&mut self, _: Span) {}
+    fn record_interval(&mut self, _: SimDuration) {}
 
-    fn limit(&self) -> Span {
+    fn timeout(&self) -> SimDuration {
         self.0
     }
 }
 
-/// Names of timers.
+/// Timers of the heartbeat failure detector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Timer {
-    /// The next heartbeat is due.
+    /// The time to send the next heartbeat.
     Beat,
-    /// This process has been silent for too long.
+    /// The heartbeat timeout for this peer.
     Silence(NodeId),
 }
 
@@ -78,38 +87,42 @@ impl fmt::Display for Timer {
     }
 }
 
-/// One node, with a timeout for each of the others.
+/// The heartbeat failure detector of one process, with a separate timeout policy per peer.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Heartbeats<P> {
-    interval: Span,
-    timeout: P,
+    interval: SimDuration,
+    policy: P,
     /// The last heartbeat sent.
     sent: Alive,
-    /// By number of the process; empty before the first event.
+    /// Per-peer state, indexed by node ID. Empty until boot.
     peers: Vec<Peer<P>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Peer<P> {
-    last: Option<Heard>,
-    timeout: P,
+    last: Option<LastHeartbeat>,
+    policy: P,
     suspected: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Heard {
+struct LastHeartbeat {
     heartbeat: Alive,
-    at: LocalTime,
+    received_at: LocalTime,
 }
 
 impl<P> Heartbeats<P> {
-    /// A node that sends a heartbeat each `interval` (above zero), and has for everybody the `timeout` that it has here.
+    /// Creates a detector that sends a heartbeat every `interval`, which must be positive. Each peer gets a separate
+    /// copy of `policy`.
     #[must_use]
-    pub const fn new(interval: Span, timeout: P) -> Self {
+    pub const fn new(interval: SimDuration, policy: P) -> Self {
         Heartbeats {
             interval,
-            timeout,
-            sent: Alive { life: 0, number: 0 },
+            policy,
+            sent: Alive {
+                incarnation: 0,
+                seq: 0,
+            },
             peers: Vec::new(),
         }
     }
@@ -126,37 +139,37 @@ impl<P: TimeoutPolicy> Protocol for Heartbeats<P> {
             Event::Boot(boot) => self.on_boot(boot.incarnation, fx),
             Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg }) => self.on_heartbeat(from, msg, fx),
-            Event::Timer(Timer::Beat) => self.on_beat(fx),
-            Event::Timer(Timer::Silence(node)) => self.on_silence(node, fx),
+            Event::Timer(Timer::Beat) => self.send_heartbeat(fx),
+            Event::Timer(Timer::Silence(node)) => self.on_timeout(node, fx),
         }
     }
 
     fn leave(&mut self, fx: &mut impl Effects<Self>) {
-        self.sent.number = Alive::FAREWELL;
+        self.sent.seq = Alive::LEAVING;
         fx.send(Group::Others, self.sent);
     }
 }
 
 impl<P: TimeoutPolicy> Heartbeats<P> {
-    /// Everybody is given the timeout that nobody has tried yet.
-    fn on_boot(&mut self, life: u32, fx: &mut impl Effects<Self>) {
-        self.sent.life = life;
+    /// Starts monitoring the initial members with the initial timeout, and sends the first heartbeat.
+    fn on_boot(&mut self, incarnation: u32, fx: &mut impl Effects<Self>) {
+        self.sent.incarnation = incarnation;
         let (me, nodes) = (fx.me(), fx.nodes());
         for node in (0..nodes).map(NodeId) {
             self.peers.push(Peer {
                 last: None,
-                timeout: self.timeout.clone(),
+                policy: self.policy.clone(),
                 suspected: false,
             });
-            if node != me && fx.is_founder(node) {
-                fx.arm(Timer::Silence(node), self.timeout.limit());
+            if node != me && fx.is_initial_member(node) {
+                fx.arm(Timer::Silence(node), self.policy.timeout());
             }
         }
-        self.on_beat(fx);
+        self.send_heartbeat(fx);
     }
 
-    fn on_beat(&mut self, fx: &mut impl Effects<Self>) {
-        self.sent.number = (self.sent.number + 1).min(Alive::FAREWELL - 1);
+    fn send_heartbeat(&mut self, fx: &mut impl Effects<Self>) {
+        self.sent.seq = (self.sent.seq + 1).min(Alive::LEAVING - 1);
         fx.send(Group::Others, self.sent);
         fx.arm(Timer::Beat, self.interval);
     }
@@ -169,28 +182,31 @@ impl<P: TimeoutPolicy> Heartbeats<P> {
         };
         match peer.last {
             Some(last) if heartbeat <= last.heartbeat => return,
-            // Between two lives it was down: that says nothing of how long it is silent when it is up.
-            Some(last) if heartbeat.life == last.heartbeat.life => {
-                peer.timeout.heard(now.since(last.at))
+            // Sample only within one incarnation. A gap that spans a restart includes downtime.
+            Some(last) if heartbeat.incarnation == last.heartbeat.incarnation => {
+                peer.policy.record_interval(now.since(last.received_at))
             }
             _ => (),
         }
-        peer.last = Some(Heard { heartbeat, at: now });
-        if heartbeat.number == Alive::FAREWELL {
+        peer.last = Some(LastHeartbeat {
+            heartbeat,
+            received_at: now,
+        });
+        if heartbeat.seq == Alive::LEAVING {
             return fx.disarm(Timer::Silence(from));
         }
         if peer.suspected {
             peer.suspected = false;
             fx.mark("suspicion_taken_back");
-            fx.indicate(Opinion::Restore(from));
+            fx.indicate(DetectorEvent::Restore(from));
         }
-        fx.arm(Timer::Silence(from), peer.timeout.limit());
+        fx.arm(Timer::Silence(from), peer.policy.timeout());
     }
 
-    fn on_silence(&mut self, node: NodeId, fx: &mut impl Effects<Self>) {
+    fn on_timeout(&mut self, node: NodeId, fx: &mut impl Effects<Self>) {
         if let Some(peer) = self.peers.get_mut(node.index()) {
             peer.suspected = true;
-            fx.indicate(Opinion::Suspect(node));
+            fx.indicate(DetectorEvent::Suspect(node));
         }
     }
 }
@@ -198,110 +214,145 @@ impl<P: TimeoutPolicy> Heartbeats<P> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
-    const INTERVAL: Span = Span::from_millis(100);
-    const TIMEOUT: Span = Span::from_millis(250);
+    const INTERVAL: SimDuration = SimDuration::from_millis(100);
+    const TIMEOUT: SimDuration = SimDuration::from_millis(250);
 
-    fn rig() -> Rig<Heartbeats<FixedTimeout>> {
-        let mut rig = Rig::new(Heartbeats::new(INTERVAL, FixedTimeout(TIMEOUT)));
-        rig.boot().effects();
-        rig
+    fn setup() -> TestHarness<Heartbeats<FixedTimeout>> {
+        let mut harness = TestHarness::new(Heartbeats::new(INTERVAL, FixedTimeout(TIMEOUT)));
+        harness.boot().effects();
+        harness
     }
 
-    const fn beat(life: u32, number: u32) -> Arrival<Alive> {
+    const fn heartbeat(incarnation: u32, seq: u32) -> Arrival<Alive> {
         Arrival {
             from: NodeId(1),
-            msg: Alive { life, number },
+            msg: Alive { incarnation, seq },
         }
     }
 
-    fn wait_for_more<P: TimeoutPolicy>() -> Effect<Heartbeats<P>> {
+    fn arms_timeout<P: TimeoutPolicy>() -> Effect<Heartbeats<P>> {
         Effect::Arm(Timer::Silence(NodeId(1)), TIMEOUT)
     }
 
     #[test]
-    fn tells_everybody_each_interval_and_waits_for_everybody() {
-        let sent = |number| {
+    fn sends_periodic_heartbeats_and_monitors_all_peers() {
+        let sent = |seq| {
             Effect::Request(Transmit {
                 to: Group::Others,
-                msg: Alive { life: 0, number },
+                msg: Alive {
+                    incarnation: 0,
+                    seq,
+                },
             })
         };
-        let mut rig = Rig::new(Heartbeats::new(INTERVAL, FixedTimeout(TIMEOUT)));
+        let mut harness = TestHarness::new(Heartbeats::new(INTERVAL, FixedTimeout(TIMEOUT)));
         let wait = |node| Effect::Arm(Timer::Silence(NodeId(node)), TIMEOUT);
-        let again = Effect::Arm(Timer::Beat, INTERVAL);
+        let next_heartbeat = Effect::Arm(Timer::Beat, INTERVAL);
         assert_eq!(
-            rig.boot().effects(),
-            [wait(1), wait(2), sent(1), again.clone()]
+            harness.boot().effects(),
+            [wait(1), wait(2), sent(1), next_heartbeat.clone()]
         );
-        assert_eq!(rig.timer(Timer::Beat).effects(), [sent(2), again]);
+        assert_eq!(
+            harness.timer(Timer::Beat).effects(),
+            [sent(2), next_heartbeat]
+        );
     }
 
-    /// EPFD1 and EPFD2: silence is a crash until it is broken.
+    /// EPFD1 and EPFD2: a peer is suspected on timeout and restored by its next heartbeat.
     #[test]
-    fn suspects_the_silent_and_restores_who_is_heard_again() {
-        let mut rig = rig();
-        let suspect = Effect::Indicate(Opinion::Suspect(NodeId(1)));
-        assert_eq!(rig.timer(Timer::Silence(NodeId(1))).effects(), [suspect]);
-        let restore = Effect::Indicate(Opinion::Restore(NodeId(1)));
+    fn suspects_on_timeout_and_restores_on_heartbeat() {
+        let mut harness = setup();
+        let suspect = Effect::Indicate(DetectorEvent::Suspect(NodeId(1)));
         assert_eq!(
-            rig.indication(beat(0, 1)).effects(),
-            [restore, wait_for_more()]
+            harness.timer(Timer::Silence(NodeId(1))).effects(),
+            [suspect]
         );
-        assert_eq!(rig.marks(), ["suspicion_taken_back"]);
-        assert_eq!(rig.indication(beat(0, 2)).effects(), [wait_for_more()]);
+        let restore = Effect::Indicate(DetectorEvent::Restore(NodeId(1)));
+        assert_eq!(
+            harness.indication(heartbeat(0, 1)).effects(),
+            [restore, arms_timeout()]
+        );
+        assert_eq!(harness.marks(), ["suspicion_taken_back"]);
+        assert_eq!(
+            harness.indication(heartbeat(0, 2)).effects(),
+            [arms_timeout()]
+        );
     }
 
-    /// A heartbeat that was sent before one that is known proves nothing, wherever it has been all the time.
+    /// A delayed heartbeat that is older than the latest one is no evidence that the peer is still alive.
     #[test]
-    fn old_heartbeats_and_copies_do_not_count() {
-        let mut rig = rig();
-        assert_eq!(rig.indication(beat(0, 5)).effects(), [wait_for_more()]);
-        for (life, number) in [(0, 5), (0, 4)] {
-            assert_eq!(rig.indication(beat(life, number)).effects(), []);
+    fn ignores_stale_and_duplicate_heartbeats() {
+        let mut harness = setup();
+        assert_eq!(
+            harness.indication(heartbeat(0, 5)).effects(),
+            [arms_timeout()]
+        );
+        for (incarnation, seq) in [(0, 5), (0, 4)] {
+            assert_eq!(
+                harness.indication(heartbeat(incarnation, seq)).effects(),
+                []
+            );
         }
         assert_eq!(
-            rig.indication(beat(1, 1)).effects(),
-            [wait_for_more()],
-            "a new life"
+            harness.indication(heartbeat(1, 1)).effects(),
+            [arms_timeout()],
+            "a new incarnation is accepted"
         );
-        assert_eq!(rig.indication(beat(0, 6)).effects(), [], "of the old one");
+        assert_eq!(
+            harness.indication(heartbeat(0, 6)).effects(),
+            [],
+            "the previous incarnation is ignored"
+        );
     }
 
-    /// Who has said farewell is not missed, and who comes back is a member again.
+    /// A process that announces its departure is not suspected. If it rejoins, it is monitored again.
     #[test]
-    fn who_leaves_is_not_suspected() {
-        let mut rig = rig();
-        let farewell = beat(0, Alive::FAREWELL);
-        let told = Effect::Request(Transmit {
+    fn leaving_process_is_not_suspected() {
+        let mut harness = setup();
+        let leaving = heartbeat(0, Alive::LEAVING);
+        let announcement = Effect::Request(Transmit {
             to: Group::Others,
-            msg: farewell.msg,
+            msg: leaving.msg,
         });
-        assert_eq!(rig.leave().effects(), [told]);
+        assert_eq!(harness.leave().effects(), [announcement]);
         let stop = Effect::Disarm(Timer::Silence(NodeId(1)));
-        assert_eq!(rig.indication(farewell).effects(), [stop]);
-        assert_eq!(rig.indication(beat(0, 7)).effects(), [], "it was late");
-        assert_eq!(rig.indication(beat(1, 1)).effects(), [wait_for_more()]);
+        assert_eq!(harness.indication(leaving).effects(), [stop]);
+        assert_eq!(
+            harness.indication(heartbeat(0, 7)).effects(),
+            [],
+            "a late heartbeat is ignored"
+        );
+        assert_eq!(
+            harness.indication(heartbeat(1, 1)).effects(),
+            [arms_timeout()]
+        );
     }
 
     #[test]
-    fn nobody_waits_for_those_who_have_not_joined_yet() {
-        let mut rig = Rig::new(Heartbeats::new(INTERVAL, FixedTimeout(TIMEOUT)));
-        rig.env().newcomers = alloc::vec![NodeId(1)];
-        let waits = |effect: &Effect<_>| *effect == wait_for_more();
-        assert!(!rig.boot().effects().iter().any(waits));
-        assert_eq!(rig.indication(beat(0, 1)).effects(), [wait_for_more()]);
+    fn does_not_monitor_process_before_it_joins() {
+        let mut harness = TestHarness::new(Heartbeats::new(INTERVAL, FixedTimeout(TIMEOUT)));
+        harness.env().late_joiners = alloc::vec![NodeId(1)];
+        let waits = |effect: &Effect<_>| *effect == arms_timeout();
+        assert!(!harness.boot().effects().iter().any(waits));
+        assert_eq!(
+            harness.indication(heartbeat(0, 1)).effects(),
+            [arms_timeout()]
+        );
     }
 
-    /// Whatever number the network makes up, it is dropped.
+    /// A heartbeat from an unknown node ID is dropped.
     #[test]
-    fn a_stranger_is_ignored() {
-        let mut rig = rig();
-        let stranger = Arrival {
+    fn ignores_unknown_sender() {
+        let mut harness = setup();
+        let unknown = Arrival {
             from: NodeId(7),
-            msg: Alive { life: 0, number: 1 },
+            msg: Alive {
+                incarnation: 0,
+                seq: 1,
+            },
         };
-        assert_eq!(rig.indication(stranger).effects(), []);
+        assert_eq!(harness.indication(unknown).effects(), []);
     }
 }

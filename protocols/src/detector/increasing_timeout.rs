@@ -1,34 +1,41 @@
-//! Increasing timeout: asks everybody for a sign of life each period, and waits longer whenever it was wrong.
+//! Increasing Timeout, an eventually perfect failure detector. A process requests a heartbeat from every peer once per
+//! period and lengthens the period after each false suspicion.
 //!
-//! Source: Cachin, Guerraoui, Rodrigues, Alg. 2.7. Needs perfect links, offers ◇P (EPFD1, EPFD2). Cost: 2(N−1) messages a
-//! period and process, 2N(N−1) for all. A crash is found within two periods. Model: crash-stop, partial synchrony: once
-//! round trips are bounded, after at most ⌈bound/step⌉ increases nobody is suspected wrongly any more.
-//! Without any bound it is wrong again and again, ever more seldom. Over links that lose it never stops to be: each
-//! period has but one chance. As published, except that a process does not ask itself.
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 2.7. Unlike in the book, a process sends no requests to itself. Uses
+//! perfect links. Implements the eventually perfect failure detector ◇P (EPFD1, EPFD2).
+//!
+//! Cost: 2(N−1) messages per process per period, or 2N(N−1) in total. A crash is detected within two periods.
+//!
+//! Model: crash-stop, partially synchronous. Once round-trip times are bounded, false suspicions stop after at most
+//! ⌈bound/step⌉ increases.
+//!
+//! Limitations: if delays are unbounded, false suspicions become rarer but never stop. They also never stop over lossy
+//! links, because each period has only one request per peer.
 
 use alloc::collections::BTreeSet;
 
-use abstractions::detector::{Detector, EventuallyAccurate, Opinion};
+use abstractions::detector::{Detector, DetectorEvent, EventuallyAccurate};
 use sim_core::kernel::prelude::*;
 
-use super::exclude_on_timeout::{Heartbeat, Period};
+use super::exclude_on_timeout::{HeartbeatMessage, Period};
 
-/// One node.
+/// The eventually perfect failure detector of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct IncreasingTimeout {
-    /// The length of a period.
-    delay: Span,
-    /// By how much it grows.
-    step: Span,
-    /// Who has replied in this period.
+    /// The current length of a period.
+    delay: SimDuration,
+    /// The amount added to `delay` after a false suspicion.
+    step: SimDuration,
+    /// Processes that have replied in the current period.
     alive: BTreeSet<NodeId>,
     suspected: BTreeSet<NodeId>,
 }
 
 impl IncreasingTimeout {
-    /// A node that suspects nobody. Its first period is `delay` (above zero), and `step` longer after each mistake.
+    /// Creates a detector with an initial period of `delay`, which must be positive. The period grows by `step` after
+    /// each false suspicion.
     #[must_use]
-    pub const fn new(delay: Span, step: Span) -> Self {
+    pub const fn new(delay: SimDuration, step: SimDuration) -> Self {
         IncreasingTimeout {
             delay,
             step,
@@ -40,7 +47,7 @@ impl IncreasingTimeout {
 
 impl Protocol for IncreasingTimeout {
     type Offers = Detector<EventuallyAccurate>;
-    type Needs = Link<Heartbeat, Perfect>;
+    type Needs = Link<HeartbeatMessage, Perfect>;
     type Timer = Period;
     type Disk = ();
 
@@ -50,27 +57,27 @@ impl Protocol for IncreasingTimeout {
             Event::Request(never) => match never {},
             Event::Indication(Arrival {
                 from,
-                msg: Heartbeat::HeartbeatRequest,
-            }) => fx.send(from, Heartbeat::HeartbeatReply),
+                msg: HeartbeatMessage::HeartbeatRequest,
+            }) => fx.send(from, HeartbeatMessage::HeartbeatReply),
             Event::Indication(Arrival {
                 from,
-                msg: Heartbeat::HeartbeatReply,
+                msg: HeartbeatMessage::HeartbeatReply,
             }) => {
                 self.alive.insert(from);
             }
-            Event::Timer(Period) => self.on_period(fx),
+            Event::Timer(Period) => self.on_timeout(fx),
         }
     }
 }
 
 impl IncreasingTimeout {
-    /// As in the book, everybody is alive in the first period, in which nobody has been asked.
+    /// Starts the first period. As in the book, all processes count as alive, because no requests have been sent yet.
     fn on_boot(&mut self, fx: &mut impl Effects<Self>) {
         self.alive = (0..fx.nodes()).map(NodeId).collect();
         fx.arm(Period, self.delay);
     }
 
-    fn on_period(&mut self, fx: &mut impl Effects<Self>) {
+    fn on_timeout(&mut self, fx: &mut impl Effects<Self>) {
         if !self.alive.is_disjoint(&self.suspected) {
             self.delay = self.delay.saturating_add(self.step);
             fx.mark("timeout_increased");
@@ -79,13 +86,13 @@ impl IncreasingTimeout {
         for node in (0..fx.nodes()).map(NodeId).filter(|node| *node != me) {
             if self.alive.contains(&node) {
                 if self.suspected.remove(&node) {
-                    fx.indicate(Opinion::Restore(node));
+                    fx.indicate(DetectorEvent::Restore(node));
                 }
             } else if self.suspected.insert(node) {
-                fx.indicate(Opinion::Suspect(node));
+                fx.indicate(DetectorEvent::Suspect(node));
             }
         }
-        fx.send(Group::Others, Heartbeat::HeartbeatRequest);
+        fx.send(Group::Others, HeartbeatMessage::HeartbeatRequest);
         self.alive.clear();
         fx.arm(Period, self.delay);
     }
@@ -94,67 +101,70 @@ impl IncreasingTimeout {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
-    const DELAY: Span = Span::from_millis(100);
-    const STEP: Span = Span::from_millis(30);
+    const DELAY: SimDuration = SimDuration::from_millis(100);
+    const STEP: SimDuration = SimDuration::from_millis(30);
 
-    fn reply(from: u32) -> Arrival<Heartbeat> {
+    fn reply(from: u32) -> Arrival<HeartbeatMessage> {
         Arrival {
             from: NodeId(from),
-            msg: Heartbeat::HeartbeatReply,
+            msg: HeartbeatMessage::HeartbeatReply,
         }
     }
 
-    fn ask() -> Effect<IncreasingTimeout> {
+    fn requests_heartbeats() -> Effect<IncreasingTimeout> {
         Effect::Request(Transmit {
             to: Group::Others,
-            msg: Heartbeat::HeartbeatRequest,
+            msg: HeartbeatMessage::HeartbeatRequest,
         })
     }
 
-    fn rig() -> Rig<IncreasingTimeout> {
-        let mut rig = Rig::new(IncreasingTimeout::new(DELAY, STEP));
-        let armed = rig.boot().effects();
+    fn setup() -> TestHarness<IncreasingTimeout> {
+        let mut harness = TestHarness::new(IncreasingTimeout::new(DELAY, STEP));
+        let armed = harness.boot().effects();
         assert_eq!(armed, [Effect::Arm(Period, DELAY)]);
-        let first = rig.timer(Period).effects();
+        let first = harness.timer(Period).effects();
         assert_eq!(
             first,
-            [ask(), Effect::Arm(Period, DELAY)],
-            "nobody had been asked"
+            [requests_heartbeats(), Effect::Arm(Period, DELAY)],
+            "no process is suspected before the first request"
         );
-        rig
+        harness
     }
 
     #[test]
-    fn answers_at_once() {
+    fn replies_immediately() {
         let request = Arrival {
             from: NodeId(2),
-            msg: Heartbeat::HeartbeatRequest,
+            msg: HeartbeatMessage::HeartbeatRequest,
         };
-        let answer = Effect::Request(Transmit {
+        let response = Effect::Request(Transmit {
             to: NodeId(2).into(),
-            msg: Heartbeat::HeartbeatReply,
+            msg: HeartbeatMessage::HeartbeatReply,
         });
-        assert_eq!(rig().indication(request).effects(), [answer]);
+        assert_eq!(setup().indication(request).effects(), [response]);
     }
 
-    /// EPFD1 and EPFD2: who does not reply is suspected; who replies late is restored, and the next period is longer.
+    /// EPFD1 and EPFD2: a process that does not reply is suspected. A late reply restores it and increases the timeout.
     #[test]
-    fn waits_longer_once_it_was_wrong() {
-        let mut rig = rig();
-        let suspected = rig.indication(reply(1)).timer(Period).effects();
-        let suspect = Effect::Indicate(Opinion::Suspect(NodeId(2)));
-        assert_eq!(suspected, [suspect, ask(), Effect::Arm(Period, DELAY)]);
+    fn false_suspicion_increases_timeout() {
+        let mut harness = setup();
+        let suspected = harness.indication(reply(1)).timer(Period).effects();
+        let suspect = Effect::Indicate(DetectorEvent::Suspect(NodeId(2)));
+        assert_eq!(
+            suspected,
+            [suspect, requests_heartbeats(), Effect::Arm(Period, DELAY)]
+        );
 
-        let restored = rig
+        let restored = harness
             .indication(reply(1))
             .indication(reply(2))
             .timer(Period)
             .effects();
-        let restore = Effect::Indicate(Opinion::Restore(NodeId(2)));
+        let restore = Effect::Indicate(DetectorEvent::Restore(NodeId(2)));
         let longer = Effect::Arm(Period, DELAY.saturating_add(STEP));
-        assert_eq!(restored, [restore, ask(), longer]);
-        assert_eq!(rig.marks(), ["timeout_increased"]);
+        assert_eq!(restored, [restore, requests_heartbeats(), longer]);
+        assert_eq!(harness.marks(), ["timeout_increased"]);
     }
 }

@@ -1,4 +1,4 @@
-//! Failure detectors (CGR ch. 2.6): who has crashed, as far as one can tell from silence.
+//! Timeout-based failure detectors (Cachin, Guerraoui and Rodrigues, §2.6).
 
 mod exclude_on_timeout;
 mod heartbeat;
@@ -6,7 +6,9 @@ mod increasing_timeout;
 mod phi_accrual;
 
 pub use abstractions::detector::*;
-pub use exclude_on_timeout::{ExcludeOnTimeout, Heartbeat, Period};
+pub use exclude_on_timeout::{ExcludeOnTimeout, HeartbeatMessage, Period};
 pub use heartbeat::{Alive, FixedTimeout, Heartbeats, TimeoutPolicy, Timer as HeartbeatTimer};
 pub use increasing_timeout::IncreasingTimeout;
-pub use phi_accrual::{Accrual, Model, PHI_MAX, Settings as AccrualSettings, WINDOW_MAX};
+pub use phi_accrual::{
+    InterArrivalModel, PHI_MAX, PhiAccrual, Settings as AccrualSettings, WINDOW_MAX,
+};

@@ -1,11 +1,19 @@
-//! The φ accrual failure detector: how long a silence is too long is learned from the heartbeats before it.
+//! The φ accrual failure detector, which estimates the timeout from recent heartbeat inter-arrival times.
 //!
-//! Source: Hayashibara, Défago, Yared, Katayama 2004. φ(t) = −log₁₀ P(a heartbeat comes later than t), and a process is
-//! suspected once φ reaches a threshold Φ. φ grows with the silence, so the moment at which it reaches Φ is known in
-//! advance, and no logarithm is ever taken: it is mean + z·sd if the gaps between heartbeats are taken for normal (as
-//! published), Φ·ln 10·mean if for exponential (as in Cassandra). All in integers. Stands on the heartbeats of
-//! `heartbeat.rs`. If the model is exact one heartbeat in 10^Φ is missed; as it is estimated from few gaps, some more.
-//! Wrong where what is to come differs from what was: after a change of the network, until the window has learned it.
+//! Source: Hayashibara, Défago, Yared and Katayama 2004. This module provides a timeout policy for the detector in
+//! `heartbeat.rs`.
+//!
+//! The suspicion level is φ(t) = −log₁₀ P(t), where P(t) is the probability that the next heartbeat arrives
+//! more than t after the previous one. A process is suspected when φ reaches the threshold Φ.
+//!
+//! φ increases with t, so the time at which it reaches Φ can be computed in advance, using only integer arithmetic and
+//! no logarithms. That time is mean + z·sd for normally distributed inter-arrival times (as published), and Φ·ln
+//! 10·mean for exponentially distributed ones (as in Cassandra).
+//!
+//! If the distribution is exact, one in 10^Φ heartbeats causes a false suspicion. The actual rate is somewhat higher,
+//! because the parameters are estimated from a finite sample.
+//!
+//! Limitations: after network conditions change, the estimate is wrong until the sampling window has adapted.
 
 use alloc::collections::VecDeque;
 
@@ -13,135 +21,138 @@ use sim_core::kernel::prelude::*;
 
 use super::heartbeat::TimeoutPolicy;
 
-/// What the gaps between heartbeats are taken for.
+/// The assumed distribution of heartbeat inter-arrival times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Model {
-    /// A normal distribution.
+pub enum InterArrivalModel {
+    /// A normal distribution, as in the paper.
     Normal,
-    /// An exponential one: only its mean is estimated.
+    /// An exponential distribution. Only the mean is estimated.
     Exponential,
 }
 
-/// The highest threshold there is: one mistake in a hundred million heartbeats.
+/// The maximum threshold Φ, which corresponds to one false suspicion per 10⁸ heartbeats.
 pub const PHI_MAX: u32 = 8;
 
-/// Quantiles of the normal distribution at 1 − 10^−Φ, times 10⁶, for Φ = 1 to 8.
+/// Quantiles of the standard normal distribution at 1 − 10^−Φ for Φ = 1 to 8, scaled by 10⁶.
 const Z_PPM: [u64; PHI_MAX as usize] = [
     1_281_552, 2_326_348, 3_090_232, 3_719_016, 4_264_891, 4_753_424, 5_199_338, 5_612_001,
 ];
 
-/// ln 10, times 10⁶.
+/// ln 10, scaled by 10⁶.
 const LN_10_PPM: u64 = 2_302_585;
 
 const PPM: u128 = 1_000_000;
 
-/// A gap of days says nothing more than one of three, and the squares of a window must not overflow.
-const GAP_NS_MAX: u64 = 1 << 48;
+/// Upper limit on a sample, about three days. It keeps the sum of squares from overflowing.
+const INTERVAL_NS_MAX: u64 = 1 << 48;
 
-/// The longest window.
+/// The maximum size of the sampling window.
 pub const WINDOW_MAX: u32 = 10_000;
 
-impl Model {
-    /// The silence at which φ reaches `phi` (1 to [`PHI_MAX`]), for gaps of this mean and standard deviation.
+impl InterArrivalModel {
+    /// Returns the time after a heartbeat at which φ reaches `phi` (1 to [`PHI_MAX`]), given the mean and standard
+    /// deviation of the inter-arrival times.
     #[must_use]
-    pub fn silence(self, phi: u32, mean: Span, sd: Span) -> Span {
+    pub fn timeout(self, phi: u32, mean: SimDuration, sd: SimDuration) -> SimDuration {
         let (mean, sd) = (u128::from(mean.as_nanos()), u128::from(sd.as_nanos()));
         let phi = phi.clamp(1, PHI_MAX);
         let ns = match self {
-            Model::Normal => mean + u128::from(Z_PPM[phi as usize - 1]) * sd / PPM,
-            Model::Exponential => u128::from(phi) * u128::from(LN_10_PPM) * mean / PPM,
+            InterArrivalModel::Normal => mean + u128::from(Z_PPM[phi as usize - 1]) * sd / PPM,
+            InterArrivalModel::Exponential => u128::from(phi) * u128::from(LN_10_PPM) * mean / PPM,
         };
-        Span::from_nanos(u64::try_from(ns).unwrap_or(u64::MAX))
+        SimDuration::from_nanos(u64::try_from(ns).unwrap_or(u64::MAX))
     }
 }
 
-/// How an accrual detector is set.
+/// Settings of the φ accrual failure detector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Settings {
-    /// What the gaps are taken for.
-    pub model: Model,
-    /// Φ: 1 to [`PHI_MAX`].
+    /// The assumed distribution of inter-arrival times.
+    pub model: InterArrivalModel,
+    /// The suspicion threshold Φ, from 1 to [`PHI_MAX`].
     pub phi: u32,
-    /// From how many gaps it learns at most: 1 to [`WINDOW_MAX`].
-    pub window: u32,
-    /// How many it has to have seen to trust what it learned.
-    pub samples: u32,
-    /// The timeout before that.
-    pub first: Span,
-    /// Added to what it learned: a pause that is acceptable (as in Akka).
-    pub pause: Span,
+    /// Size of the sampling window, from 1 to [`WINDOW_MAX`].
+    pub window_size: u32,
+    /// Number of samples required before the estimate is used.
+    pub min_samples: u32,
+    /// The timeout to use until there are enough samples.
+    pub initial_timeout: SimDuration,
+    /// A margin added to the estimated timeout (`acceptable-heartbeat-pause` in Akka).
+    pub acceptable_pause: SimDuration,
 }
 
-/// The last gaps between the heartbeats of one process: a timeout that is learned.
+/// An adaptive timeout policy, based on a sampling window of one peer's heartbeat inter-arrival times.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Accrual {
+pub struct PhiAccrual {
     settings: Settings,
-    gaps_ns: VecDeque<u64>,
+    intervals_ns: VecDeque<u64>,
     sum: u128,
-    squares: u128,
+    sum_of_squares: u128,
 }
 
-impl Accrual {
-    /// A window that has seen nothing.
+impl PhiAccrual {
+    /// Creates a policy with an empty sampling window.
     #[must_use]
     pub const fn new(settings: Settings) -> Self {
-        Accrual {
+        PhiAccrual {
             settings,
-            gaps_ns: VecDeque::new(),
+            intervals_ns: VecDeque::new(),
             sum: 0,
-            squares: 0,
+            sum_of_squares: 0,
         }
     }
 
-    fn add(&mut self, gap_ns: u64) {
-        self.gaps_ns.push_back(gap_ns);
-        self.sum += u128::from(gap_ns);
-        self.squares += u128::from(gap_ns) * u128::from(gap_ns);
+    fn add_sample(&mut self, interval_ns: u64) {
+        self.intervals_ns.push_back(interval_ns);
+        self.sum += u128::from(interval_ns);
+        self.sum_of_squares += u128::from(interval_ns) * u128::from(interval_ns);
     }
 
-    fn forget_the_oldest(&mut self) {
-        if let Some(gap_ns) = self.gaps_ns.pop_front() {
-            self.sum -= u128::from(gap_ns);
-            self.squares -= u128::from(gap_ns) * u128::from(gap_ns);
+    fn evict_oldest(&mut self) {
+        if let Some(interval_ns) = self.intervals_ns.pop_front() {
+            self.sum -= u128::from(interval_ns);
+            self.sum_of_squares -= u128::from(interval_ns) * u128::from(interval_ns);
         }
     }
 
-    /// Mean and standard deviation of the window, which is not empty.
-    fn mean_and_sd(&self) -> (Span, Span) {
-        let count = self.gaps_ns.len() as u128;
+    /// Returns the mean and standard deviation of the samples. The window must not be empty.
+    fn mean_and_sd(&self) -> (SimDuration, SimDuration) {
+        let count = self.intervals_ns.len() as u128;
         let mean = self.sum / count;
-        // n·Σx² is never below (Σx)² (Cauchy and Schwarz).
-        let variance = (count * self.squares - self.sum * self.sum) / (count * count);
-        let span = |ns: u128| Span::from_nanos(u64::try_from(ns).unwrap_or(u64::MAX));
-        (span(mean), span(variance.isqrt()))
+        // The subtraction cannot underflow, because n·Σx² ≥ (Σx)² (Cauchy–Schwarz inequality).
+        let variance = (count * self.sum_of_squares - self.sum * self.sum) / (count * count);
+        let to_duration = |ns: u128| SimDuration::from_nanos(u64::try_from(ns).unwrap_or(u64::MAX));
+        (to_duration(mean), to_duration(variance.isqrt()))
     }
 }
 
-impl TimeoutPolicy for Accrual {
-    fn heard(&mut self, gap: Span) {
-        let window = self.settings.window.clamp(1, WINDOW_MAX);
-        if self.gaps_ns.len() as u128 >= u128::from(window) {
-            self.forget_the_oldest();
+impl TimeoutPolicy for PhiAccrual {
+    fn record_interval(&mut self, interval: SimDuration) {
+        let window_size = self.settings.window_size.clamp(1, WINDOW_MAX);
+        if self.intervals_ns.len() as u128 >= u128::from(window_size) {
+            self.evict_oldest();
         }
-        self.add(gap.as_nanos().min(GAP_NS_MAX));
+        self.add_sample(interval.as_nanos().min(INTERVAL_NS_MAX));
     }
 
-    fn limit(&self) -> Span {
+    fn timeout(&self) -> SimDuration {
         let Settings {
             model,
             phi,
-            samples,
-            first,
-            pause,
-            window,
+            min_samples,
+            initial_timeout,
+            acceptable_pause,
+            window_size,
         } = self.settings;
-        // It cannot wait for more than it keeps.
-        let samples = samples.clamp(1, window.clamp(1, WINDOW_MAX));
-        if (self.gaps_ns.len() as u128) < u128::from(samples) {
-            return first;
+        // The required number of samples cannot exceed the window size.
+        let min_samples = min_samples.clamp(1, window_size.clamp(1, WINDOW_MAX));
+        if (self.intervals_ns.len() as u128) < u128::from(min_samples) {
+            return initial_timeout;
         }
         let (mean, sd) = self.mean_and_sd();
-        model.silence(phi, mean, sd).saturating_add(pause)
+        model
+            .timeout(phi, mean, sd)
+            .saturating_add(acceptable_pause)
     }
 }
 
@@ -150,72 +161,82 @@ mod tests {
     use super::*;
     use sim_core::kernel::random::normal_quantile;
 
-    const fn ms(ms: u64) -> Span {
-        Span::from_millis(ms)
+    const fn ms(ms: u64) -> SimDuration {
+        SimDuration::from_millis(ms)
     }
 
-    const fn accrual(model: Model, window: u32) -> Accrual {
-        Accrual::new(Settings {
+    const fn accrual(model: InterArrivalModel, window_size: u32) -> PhiAccrual {
+        PhiAccrual::new(Settings {
             model,
             phi: 3,
-            window,
-            samples: 2,
-            first: ms(700),
-            pause: ms(5),
+            window_size,
+            min_samples: 2,
+            initial_timeout: ms(700),
+            acceptable_pause: ms(5),
         })
     }
 
-    /// The table is the inverse of the normal distribution.
+    /// The table matches the inverse CDF of the standard normal distribution.
     #[test]
-    fn the_quantiles_are_those_of_the_normal_distribution() {
-        let mut later = 1.0;
+    fn quantile_table_matches_normal_distribution() {
+        let mut p_later = 1.0;
         for (phi, z_ppm) in (1..).zip(Z_PPM) {
-            later /= 10.0;
-            let exact = -normal_quantile(later) * 1e6;
-            #[expect(clippy::cast_precision_loss, reason = "a number of seven digits")]
-            let off = (exact - z_ppm as f64).abs();
-            assert!(off <= 1.0, "phi {phi}: {exact} is {z_ppm}");
+            p_later /= 10.0;
+            let exact = -normal_quantile(p_later) * 1e6;
+            #[expect(
+                clippy::cast_precision_loss,
+                reason = "the value has only seven digits"
+            )]
+            let error = (exact - z_ppm as f64).abs();
+            assert!(
+                error <= 1.0,
+                "phi {phi}: expected {exact}, but the table has {z_ppm}"
+            );
         }
     }
 
     #[test]
-    fn trusts_what_it_learned_once_it_has_seen_enough() {
-        let mut normal = accrual(Model::Normal, 10);
-        normal.heard(ms(90));
-        assert_eq!(normal.limit(), ms(700));
-        normal.heard(ms(110));
-        // Mean 100, standard deviation 10: 100 + 3.090232·10, and the pause.
-        assert_eq!(normal.limit(), Span::from_nanos(130_902_320 + 5_000_000));
-        let mut exponential = accrual(Model::Exponential, 10);
-        exponential.heard(ms(90));
-        exponential.heard(ms(110));
+    fn uses_estimate_after_min_samples() {
+        let mut normal = accrual(InterArrivalModel::Normal, 10);
+        normal.record_interval(ms(90));
+        assert_eq!(normal.timeout(), ms(700));
+        normal.record_interval(ms(110));
+        // The mean is 100 and the standard deviation is 10, so the timeout is 100 + 3.090232·10 plus the acceptable
+        // pause.
         assert_eq!(
-            exponential.limit(),
-            Span::from_nanos(3 * 230_258_500 + 5_000_000)
+            normal.timeout(),
+            SimDuration::from_nanos(130_902_320 + 5_000_000)
+        );
+        let mut exponential = accrual(InterArrivalModel::Exponential, 10);
+        exponential.record_interval(ms(90));
+        exponential.record_interval(ms(110));
+        assert_eq!(
+            exponential.timeout(),
+            SimDuration::from_nanos(3 * 230_258_500 + 5_000_000)
         );
     }
 
     #[test]
-    fn forgets_what_has_left_the_window() {
-        let mut accrual = accrual(Model::Normal, 2);
-        for gap in [10_000, 100, 100] {
-            accrual.heard(ms(gap));
+    fn evicts_samples_outside_window() {
+        let mut accrual = accrual(InterArrivalModel::Normal, 2);
+        for interval in [10_000, 100, 100] {
+            accrual.record_interval(ms(interval));
         }
-        assert_eq!(accrual.limit(), ms(105));
-        assert_eq!(accrual.gaps_ns.len(), 2);
+        assert_eq!(accrual.timeout(), ms(105));
+        assert_eq!(accrual.intervals_ns.len(), 2);
     }
 
-    /// Gaps come from the network, and no gap may stop the program.
+    /// Inter-arrival times depend on the network. No value may cause a panic.
     #[test]
-    fn the_longest_gaps_do_not_overflow() {
-        let mut accrual = accrual(Model::Normal, WINDOW_MAX);
-        for place in 0..WINDOW_MAX {
-            accrual.heard(if place % 2 == 0 {
-                Span::MAX
+    fn maximum_intervals_do_not_overflow() {
+        let mut accrual = accrual(InterArrivalModel::Normal, WINDOW_MAX);
+        for index in 0..WINDOW_MAX {
+            accrual.record_interval(if index % 2 == 0 {
+                SimDuration::MAX
             } else {
-                Span::ZERO
+                SimDuration::ZERO
             });
         }
-        assert!(accrual.limit() > Span::from_secs(86_400));
+        assert!(accrual.timeout() > SimDuration::from_secs(86_400));
     }
 }

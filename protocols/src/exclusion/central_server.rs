@@ -1,26 +1,31 @@
-//! Mutual exclusion by a server that lets one process in at a time, in the order in which their requests arrive.
+//! Centralized mutual exclusion: a server grants the critical section to one process at a time, in the order in which
+//! requests arrive.
 //!
-//! Source: Coulouris et al. 2011, 15.2, the central server algorithm. Needs perfect links, offers mutual exclusion (ME1, ME2).
-//! Cost: 3 messages an entry: `Ask`, `Grant`, `GiveBack`; 2 steps to enter, and 2 from an exit to the next entry. Model:
-//! crash-stop. Everybody can go on without a process that neither is inside nor waits. Where it fails: nobody enters any more
-//! once the server has crashed, or a process that is inside. A server that recovers has forgotten who is inside, and lets in the next.
-//! Requests may overtake each other on their way, so ME3 is not promised.
+//! Source: the central server algorithm in Coulouris et al. 2011, section 15.2.
+//!
+//! * Requires perfect links. Provides mutual exclusion with safety (ME1) and liveness (ME2). Ordering (ME3) is not
+//!   guaranteed, because the network can reorder requests.
+//! * Cost: 3 messages per entry (`Request`, `Grant`, `Release`). Entering takes 2 message delays. The synchronization
+//!   delay, from an exit to the next entry, is also 2.
+//! * Fault model: crash-stop. The algorithm tolerates the crash of a client that neither holds nor awaits the lock.
+//! * Limitations: no process can enter after the server or the lock holder crashes. A restarted server has forgotten
+//!   the holder, and grants the lock to the next requester.
 
 use alloc::collections::VecDeque;
 use core::fmt;
 
-use abstractions::exclusion::{Demand, Exclusion, Notice};
+use abstractions::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-/// What the layer puts on the wire.
+/// A message between a client and the server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message {
-    /// To the server: let me in.
+    /// A client requests the lock.
     Ask,
-    /// From the server: come in.
+    /// The server grants the lock.
     Grant,
-    /// To the server: I have left.
+    /// A client releases the lock.
     GiveBack,
 }
 
@@ -30,35 +35,35 @@ impl fmt::Display for Message {
     }
 }
 
-/// Where a client is.
+/// The state of a client with respect to the critical section.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Client {
-    Outside,
-    Waits,
-    Inside,
+enum ClientState {
+    Released,
+    Wanted,
+    Held,
 }
 
-/// One process: a client, and the server too if it is that one.
+/// A process in the central server algorithm. Every process is a client, and one is also the server.
 ///
-/// Marks `exclusion_message_refused` for what is not for it.
+/// Marks `exclusion_message_refused` when it drops an unexpected message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct CentralServer {
     server: NodeId,
-    client: Client,
-    /// The server: whom it has let in.
-    inside: Option<NodeId>,
-    /// The server: who waits.
+    client: ClientState,
+    /// Server state: the client that holds the lock.
+    holder: Option<NodeId>,
+    /// Server state: the waiting clients, in arrival order.
     queue: VecDeque<NodeId>,
 }
 
 impl CentralServer {
-    /// A process that is outside; `server` decides who enters.
+    /// Creates a process outside the critical section. `server` is the process that grants the lock.
     #[must_use]
     pub const fn new(server: NodeId) -> Self {
         CentralServer {
             server,
-            client: Client::Outside,
-            inside: None,
+            client: ClientState::Released,
+            holder: None,
             queue: VecDeque::new(),
         }
     }
@@ -73,13 +78,13 @@ impl Protocol for CentralServer {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Demand::Enter) if self.client == Client::Outside => {
-                self.client = Client::Waits;
+            Event::Request(ExclusionRequest::Enter) if self.client == ClientState::Released => {
+                self.client = ClientState::Wanted;
                 fx.send(self.server, Message::Ask);
             }
-            Event::Request(Demand::Exit) if self.client == Client::Inside => {
-                self.client = Client::Outside;
-                fx.indicate(Notice::Exited);
+            Event::Request(ExclusionRequest::Exit) if self.client == ClientState::Held => {
+                self.client = ClientState::Released;
+                fx.indicate(ExclusionIndication::Exited);
                 fx.send(self.server, Message::GiveBack);
             }
             Event::Request(_) => (),
@@ -95,29 +100,29 @@ impl CentralServer {
         match msg {
             Message::Ask if is_server => {
                 self.queue.push_back(from);
-                self.let_in(fx);
+                self.grant_next(fx);
             }
-            Message::GiveBack if is_server && self.inside == Some(from) => {
-                self.inside = None;
-                self.let_in(fx);
+            Message::GiveBack if is_server && self.holder == Some(from) => {
+                self.holder = None;
+                self.grant_next(fx);
             }
-            Message::Grant if from == self.server && self.client == Client::Waits => {
-                self.client = Client::Inside;
-                fx.indicate(Notice::Entered);
+            Message::Grant if from == self.server && self.client == ClientState::Wanted => {
+                self.client = ClientState::Held;
+                fx.indicate(ExclusionIndication::Entered);
             }
-            // It has crashed since it asked.
-            Message::Grant if from == self.server && self.client == Client::Outside => {
+            // The client restarted after it sent the request, so it no longer needs the lock.
+            Message::Grant if from == self.server && self.client == ClientState::Released => {
                 fx.send(self.server, Message::GiveBack);
             }
             _ => fx.mark("exclusion_message_refused"),
         }
     }
 
-    /// Lets in the first that waits, if nobody is inside.
-    fn let_in(&mut self, fx: &mut impl Effects<Self>) {
-        if self.inside.is_none() {
-            self.inside = self.queue.pop_front();
-            if let Some(next) = self.inside {
+    /// Grants the lock to the first waiting client, if the lock is free.
+    fn grant_next(&mut self, fx: &mut impl Effects<Self>) {
+        if self.holder.is_none() {
+            self.holder = self.queue.pop_front();
+            if let Some(next) = self.holder {
                 fx.send(next, Message::Grant);
             }
         }
@@ -127,37 +132,37 @@ impl CentralServer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
     fn from(from: u32, msg: Message) -> Arrival<Message> {
         let from = NodeId(from);
         Arrival { from, msg }
     }
 
-    fn grants(to: u32) -> Effect<CentralServer> {
+    fn grant_to(to: u32) -> Effect<CentralServer> {
         let (to, msg) = (Group::One(NodeId(to)), Message::Grant);
         Effect::Request(Transmit { to, msg })
     }
 
     #[test]
-    fn the_server_lets_in_one_after_the_other() {
-        let mut rig = Rig::new(CentralServer::new(NodeId(0)));
-        let first = rig.boot().indication(from(2, Message::Ask)).effects();
-        assert_eq!(first, [grants(2)]);
-        assert_eq!(rig.indication(from(1, Message::Ask)).effects(), []);
-        assert_eq!(rig.indication(from(1, Message::GiveBack)).effects(), []);
-        assert_eq!(rig.marks(), ["exclusion_message_refused"]);
-        let second = rig.indication(from(2, Message::GiveBack)).effects();
-        assert_eq!(second, [grants(1)]);
+    fn server_grants_lock_to_one_client_at_a_time() {
+        let mut harness = TestHarness::new(CentralServer::new(NodeId(0)));
+        let first = harness.boot().indication(from(2, Message::Ask)).effects();
+        assert_eq!(first, [grant_to(2)]);
+        assert_eq!(harness.indication(from(1, Message::Ask)).effects(), []);
+        assert_eq!(harness.indication(from(1, Message::GiveBack)).effects(), []);
+        assert_eq!(harness.marks(), ["exclusion_message_refused"]);
+        let second = harness.indication(from(2, Message::GiveBack)).effects();
+        assert_eq!(second, [grant_to(1)]);
     }
 
-    /// It asked in an earlier life.
+    /// The grant is for a request from an earlier incarnation.
     #[test]
-    fn a_client_gives_back_what_it_does_not_know_of() {
-        let mut rig = Rig::new(CentralServer::new(NodeId(1)));
+    fn client_releases_unexpected_grant() {
+        let mut harness = TestHarness::new(CentralServer::new(NodeId(1)));
         let grant = from(1, Message::Grant);
-        let back = rig.boot().indication(grant).effects();
+        let effects = harness.boot().indication(grant).effects();
         let (to, msg) = (Group::One(NodeId(1)), Message::GiveBack);
-        assert_eq!(back, [Effect::Request(Transmit { to, msg })]);
+        assert_eq!(effects, [Effect::Request(Transmit { to, msg })]);
     }
 }

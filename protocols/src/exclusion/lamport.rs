@@ -1,68 +1,75 @@
-//! Mutual exclusion by one queue of requests, of which each process has a copy.
+//! Lamport's mutual exclusion algorithm: each process keeps a copy of a request queue that is ordered by timestamp.
 //!
-//! Source: Lamport 1978, the five rules after the clock condition. Needs FIFO links, offers mutual exclusion (ME1, ME2, ME3): requests
-//! are granted in the order of their timestamps. Cost: 3(N−1) messages an entry, 2 steps; one step from an exit to the next
-//! entry. Model: no crash: who is down is never past anything, so nobody enters any more. Where it fails: over links that
-//! reorder, a reply can overtake an older request of its sender, which then is in no queue but its own: two are inside.
+//! Source: Lamport 1978, the five rules in "Ordering the Events Totally".
+//!
+//! * Requires FIFO links. Provides mutual exclusion with safety (ME1), liveness (ME2) and ordering (ME3). Requests are
+//!   granted in timestamp order.
+//! * Cost: 3(N−1) messages per entry. Entering takes 2 message delays. The synchronization delay, from an exit to the
+//!   next entry, is 1.
+//! * Fault model: no crashes. A crashed process never sends a later timestamp, so no process can enter.
+//! * Limitations: without FIFO links, a reply can arrive before an older request from the same sender. The receiver's
+//!   queue then lacks that request, and both processes can enter.
 
 use alloc::collections::BTreeSet;
 use alloc::vec;
 use alloc::vec::Vec;
 use core::fmt;
 
-use abstractions::exclusion::{Demand, Exclusion, Notice};
+use abstractions::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use crate::clock::{Clock, Lamport, LamportTime};
+use crate::clock::{Clock, LamportClock, LamportTime};
 
-/// What the layer puts on the wire. Every message says how far the clock of its sender has come.
+/// A message of Lamport's algorithm. Every message carries the sender's Lamport timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message {
-    /// I want to enter, since this time.
+    /// Requests the critical section (rule 1).
     Request(LamportTime),
-    /// I have your request.
+    /// Acknowledges a request (rule 2).
     Reply(LamportTime),
-    /// I have left.
+    /// Announces that the sender has exited the critical section (rule 3).
     Release(LamportTime),
 }
 
 impl fmt::Display for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Message::Request(at) => write!(f, "Request @{at}"),
-            Message::Reply(at) => write!(f, "Reply @{at}"),
-            Message::Release(at) => write!(f, "Release @{at}"),
+            Message::Request(timestamp) => write!(f, "Request @{timestamp}"),
+            Message::Reply(timestamp) => write!(f, "Reply @{timestamp}"),
+            Message::Release(timestamp) => write!(f, "Release @{timestamp}"),
         }
     }
 }
 
-/// One process.
+/// A process in Lamport's mutual exclusion algorithm.
 ///
-/// Marks `lamport_out_of_order` when a message is older than what it has heard from the same process: over FIFO links that cannot
-/// be. Marks `exclusion_message_refused` for a message in the name of another.
+/// Marks:
+/// * `lamport_out_of_order`: a message was not newer than the previous one from the same sender. This cannot happen
+///   over FIFO links.
+/// * `exclusion_message_refused`: the timestamp of a message named a process other than its sender.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LamportExclusion {
-    clock: Lamport,
-    /// The requests that are not granted yet, or whose process is inside.
+    clock: LamportClock,
+    /// The request queue: all known requests that have not been released.
     queue: BTreeSet<LamportTime>,
-    /// The time of the last message of each process.
-    heard: Vec<Option<LamportTime>>,
-    /// Since when this process wants to enter, or wanted to before it did.
-    own: Option<LamportTime>,
-    is_inside: bool,
+    /// The highest timestamp received from each process.
+    last_received: Vec<Option<LamportTime>>,
+    /// Timestamp of this process's current request. It stays set until the process exits.
+    own_request: Option<LamportTime>,
+    in_critical_section: bool,
 }
 
 impl LamportExclusion {
-    /// A process that is outside, and has heard of nobody.
+    /// Creates a process outside the critical section, with an empty queue.
     #[must_use]
     pub const fn new() -> Self {
         LamportExclusion {
-            clock: Lamport::new(),
+            clock: LamportClock::new(),
             queue: BTreeSet::new(),
-            heard: Vec::new(),
-            own: None,
-            is_inside: false,
+            last_received: Vec::new(),
+            own_request: None,
+            in_critical_section: false,
         }
     }
 }
@@ -81,9 +88,9 @@ impl Protocol for LamportExclusion {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(_) => self.heard = vec![None; fx.nodes() as usize],
-            Event::Request(Demand::Enter) => self.on_enter(fx),
-            Event::Request(Demand::Exit) => self.on_exit(fx),
+            Event::Boot(_) => self.last_received = vec![None; fx.nodes() as usize],
+            Event::Request(ExclusionRequest::Enter) => self.on_enter(fx),
+            Event::Request(ExclusionRequest::Exit) => self.on_exit(fx),
             Event::Indication(Arrival { from, msg }) => self.on_message(from, msg, fx),
             Event::Timer(never) => match never {},
         }
@@ -91,70 +98,76 @@ impl Protocol for LamportExclusion {
 }
 
 impl LamportExclusion {
-    /// The next time of the clock of this process.
+    /// Increments the Lamport clock and returns the new timestamp.
     fn tick(&mut self, fx: &mut impl Effects<Self>) -> LamportTime {
         let me = fx.me();
         self.clock.tick(me, || fx.now())
     }
 
     fn on_enter(&mut self, fx: &mut impl Effects<Self>) {
-        if self.own.is_some() {
+        if self.own_request.is_some() {
             return;
         }
         let own = self.tick(fx);
-        self.own = Some(own);
+        self.own_request = Some(own);
         self.queue.insert(own);
         fx.send(Group::Others, Message::Request(own));
         self.enter_if_first(fx);
     }
 
     fn on_exit(&mut self, fx: &mut impl Effects<Self>) {
-        if !self.is_inside {
+        if !self.in_critical_section {
             return;
         }
-        self.is_inside = false;
-        if let Some(own) = self.own.take() {
+        self.in_critical_section = false;
+        if let Some(own) = self.own_request.take() {
             self.queue.remove(&own);
         }
-        fx.indicate(Notice::Exited);
+        fx.indicate(ExclusionIndication::Exited);
         let now = self.tick(fx);
         fx.send(Group::Others, Message::Release(now));
     }
 
     fn on_message(&mut self, from: NodeId, msg: Message, fx: &mut impl Effects<Self>) {
-        let (Message::Request(at) | Message::Reply(at) | Message::Release(at)) = msg;
-        let Some(heard) = self.heard.get_mut(from.index()).filter(|_| at.by == from) else {
+        let (Message::Request(timestamp) | Message::Reply(timestamp) | Message::Release(timestamp)) =
+            msg;
+        let Some(last_received) = self
+            .last_received
+            .get_mut(from.index())
+            .filter(|_| timestamp.node == from)
+        else {
             return fx.mark("exclusion_message_refused");
         };
-        if *heard >= Some(at) {
+        if *last_received >= Some(timestamp) {
             fx.mark("lamport_out_of_order");
         }
-        *heard = Some(at).max(*heard);
+        *last_received = Some(timestamp).max(*last_received);
         let me = fx.me();
-        self.clock.receive(me, &at, || fx.now());
+        self.clock.receive(me, &timestamp, || fx.now());
         match msg {
             Message::Request(_) => {
-                self.queue.insert(at);
+                self.queue.insert(timestamp);
                 let now = self.tick(fx);
                 fx.send(from, Message::Reply(now));
             }
             Message::Reply(_) => (),
-            Message::Release(_) => self.queue.retain(|request| request.by != from),
+            Message::Release(_) => self.queue.retain(|request| request.node != from),
         }
         self.enter_if_first(fx);
     }
 
-    /// Enters if its request is the oldest of all: the first in its queue, and everybody else is known to be past it.
+    /// Enters if the local request is first in the queue, and every other process has sent a message with a later
+    /// timestamp (rule 5).
     fn enter_if_first(&mut self, fx: &mut impl Effects<Self>) {
         let me = fx.me();
         let first = self.queue.first().copied();
-        if self.is_inside || first.is_none() || first != self.own {
+        if self.in_critical_section || first.is_none() || first != self.own_request {
             return;
         }
-        let mut others = (0..).map(NodeId).zip(&self.heard);
-        if others.all(|(node, heard)| node == me || *heard > first) {
-            self.is_inside = true;
-            fx.indicate(Notice::Entered);
+        let mut others = (0..).map(NodeId).zip(&self.last_received);
+        if others.all(|(node, last_received)| node == me || *last_received > first) {
+            self.in_critical_section = true;
+            fx.indicate(ExclusionIndication::Entered);
         }
     }
 }
@@ -162,55 +175,59 @@ impl LamportExclusion {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
-    type Make = fn(LamportTime) -> Message;
+    type MessageConstructor = fn(LamportTime) -> Message;
 
-    fn from(by: u32, message: Make, count: u64) -> Arrival<Message> {
+    fn from(by: u32, message: MessageConstructor, count: u64) -> Arrival<Message> {
         let from = NodeId(by);
-        let msg = message(LamportTime { count, by: from });
+        let msg = message(LamportTime { count, node: from });
         Arrival { from, msg }
     }
 
-    const ENTERED: Effect<LamportExclusion> = Effect::Indicate(Notice::Entered);
+    const ENTERED: Effect<LamportExclusion> = Effect::Indicate(ExclusionIndication::Entered);
 
-    /// Any later message will do: process 2 wants to enter too, but later.
+    /// Any message with a later timestamp counts, including the request from process 2.
     #[test]
-    fn enters_when_everybody_is_past_its_request() {
-        let mut rig = Rig::new(LamportExclusion::new());
-        rig.boot().request(Demand::Enter).effects();
-        assert_eq!(rig.indication(from(1, Message::Reply, 2)).effects(), []);
-        let entered = rig.indication(from(2, Message::Request, 1)).effects();
+    fn enters_after_later_timestamps_from_all_processes() {
+        let mut harness = TestHarness::new(LamportExclusion::new());
+        harness.boot().request(ExclusionRequest::Enter).effects();
+        assert_eq!(harness.indication(from(1, Message::Reply, 2)).effects(), []);
+        let entered = harness.indication(from(2, Message::Request, 1)).effects();
         assert_eq!(entered.last(), Some(&ENTERED));
-        assert_eq!(entered.len(), 2, "and it answers");
+        assert_eq!(entered.len(), 2, "the process also replies to the request");
     }
 
     #[test]
-    fn an_older_request_comes_first() {
-        let mut rig = Rig::new(LamportExclusion::new());
-        rig.boot()
+    fn waits_for_older_request_to_be_released() {
+        let mut harness = TestHarness::new(LamportExclusion::new());
+        harness
+            .boot()
             .indication(from(1, Message::Request, 1))
             .effects();
-        rig.request(Demand::Enter).effects();
-        assert_eq!(rig.indication(from(2, Message::Reply, 9)).effects(), []);
-        assert_eq!(rig.indication(from(1, Message::Reply, 9)).effects(), []);
-        let entered = rig.indication(from(1, Message::Release, 10)).effects();
+        harness.request(ExclusionRequest::Enter).effects();
+        assert_eq!(harness.indication(from(2, Message::Reply, 9)).effects(), []);
+        assert_eq!(harness.indication(from(1, Message::Reply, 9)).effects(), []);
+        let entered = harness.indication(from(1, Message::Release, 10)).effects();
         assert_eq!(entered, [ENTERED]);
-        assert_eq!(rig.marks(), [""; 0]);
+        assert_eq!(harness.marks(), [""; 0]);
     }
 
-    /// Without FIFO links: nothing is known of the older request of process 1 when its reply says that it is past it.
+    /// Without FIFO links, the reply from process 1 can arrive before its older request, so process 0 enters too early.
     #[test]
-    fn a_reply_that_overtakes_a_request_hides_it() {
-        let mut rig = Rig::new(LamportExclusion::new());
-        rig.boot().indication(from(2, Message::Reply, 5)).effects();
-        rig.request(Demand::Enter).effects();
-        rig.indication(from(2, Message::Reply, 9)).effects();
+    fn reordered_reply_hides_older_request() {
+        let mut harness = TestHarness::new(LamportExclusion::new());
+        harness
+            .boot()
+            .indication(from(2, Message::Reply, 5))
+            .effects();
+        harness.request(ExclusionRequest::Enter).effects();
+        harness.indication(from(2, Message::Reply, 9)).effects();
         assert_eq!(
-            rig.indication(from(1, Message::Reply, 9)).effects(),
+            harness.indication(from(1, Message::Reply, 9)).effects(),
             [ENTERED]
         );
-        rig.indication(from(1, Message::Request, 1)).effects();
-        assert_eq!(rig.marks(), ["lamport_out_of_order"]);
+        harness.indication(from(1, Message::Request, 1)).effects();
+        assert_eq!(harness.marks(), ["lamport_out_of_order"]);
     }
 }

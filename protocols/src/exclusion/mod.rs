@@ -1,19 +1,19 @@
-//! Mutual exclusion without shared memory: a critical section that at most one process is in.
+//! Distributed mutual exclusion: at most one process is in the critical section at a time, without shared memory.
 //!
-//! Whoever is inside stays there until it leaves, however long that takes and whatever happens to it. A [lease](crate::lease) ends by
-//! itself.
+//! A process holds the critical section until it exits, even if it is slow or has crashed. In contrast, a
+//! [lease](crate::lease) expires automatically.
 
+mod auto_exit;
 mod central_server;
 mod lamport;
 mod maekawa;
 mod ricart_agrawala;
-mod stay;
 mod token_ring;
 
 pub use abstractions::exclusion::*;
+pub use auto_exit::{AutoExit, ExitTimer};
 pub use central_server::{CentralServer, Message as CentralServerMessage};
 pub use lamport::{LamportExclusion, Message as LamportMessage};
 pub use maekawa::{Bug as MaekawaBug, Maekawa, Message as MaekawaMessage};
 pub use ricart_agrawala::{Message as RicartAgrawalaMessage, RicartAgrawala};
-pub use stay::{Leave, Stay};
-pub use token_ring::{PassOn, Token, TokenRing};
+pub use token_ring::{ForwardTimer, Token, TokenRing};

@@ -1,66 +1,72 @@
-//! Mutual exclusion by leave of everybody else.
+//! The Ricart-Agrawala mutual exclusion algorithm: a process enters once all other processes have given permission.
 //!
-//! Source: Ricart, Agrawala 1981. Needs perfect links, which need not keep the order, offers mutual exclusion (ME1, ME2, ME3): of two
-//! requests the one with the smaller timestamp of Lamport's clocks comes first. Cost: 2(N−1) messages an entry, 2 steps; one step
-//! from an exit to the next entry. Model: no crash: who is down gives no leave, so nobody enters any more.
+//! Source: Ricart and Agrawala 1981.
+//!
+//! * Requires perfect links, which need not be FIFO. Provides mutual exclusion with safety (ME1), liveness (ME2) and
+//!   ordering (ME3). The request with the lower Lamport timestamp is granted first.
+//! * Cost: 2(N−1) messages per entry. Entering takes 2 message delays. The synchronization delay, from an exit to the
+//!   next entry, is 1.
+//! * Fault model: no crashes. A crashed process never replies, so no process can enter.
 
 use alloc::collections::BTreeSet;
 use core::fmt;
 use core::mem::take;
 
-use abstractions::exclusion::{Demand, Exclusion, Notice};
+use abstractions::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use crate::clock::{Clock, Lamport, LamportTime};
+use crate::clock::{Clock, LamportClock, LamportTime};
 
-/// What the layer puts on the wire.
+/// A message of the Ricart-Agrawala algorithm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message {
-    /// May I enter? Since this time I want to.
+    /// Requests permission to enter. The timestamp is the priority of the request.
     Request(LamportTime),
-    /// You may, for all I care.
+    /// Gives permission to enter.
     Reply,
 }
 
 impl fmt::Display for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Message::Request(since) => write!(f, "Request @{since}"),
+            Message::Request(timestamp) => write!(f, "Request @{timestamp}"),
             Message::Reply => f.write_str("Reply"),
         }
     }
 }
 
-/// One process.
+/// A process in the Ricart-Agrawala algorithm.
 ///
-/// Marks `reply_deferred` when it lets another wait, and `exclusion_message_refused` for what makes no sense.
+/// Marks:
+/// * `reply_deferred`: the process deferred its reply to a request.
+/// * `exclusion_message_refused`: the process dropped an unexpected message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct RicartAgrawala {
-    clock: Lamport,
+    clock: LamportClock,
     state: State,
-    /// Who gets its answer once this process has left.
+    /// The processes whose replies are deferred until this process exits.
     deferred: BTreeSet<NodeId>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum State {
-    Outside,
-    Waits {
-        since: LamportTime,
-        /// Who has not answered yet.
-        missing: BTreeSet<NodeId>,
+    Released,
+    Wanted {
+        timestamp: LamportTime,
+        /// The processes that have not replied yet.
+        outstanding_replies: BTreeSet<NodeId>,
     },
-    Inside,
+    Held,
 }
 
 impl RicartAgrawala {
-    /// A process that is outside.
+    /// Creates a process outside the critical section.
     #[must_use]
     pub const fn new() -> Self {
         RicartAgrawala {
-            clock: Lamport::new(),
-            state: State::Outside,
+            clock: LamportClock::new(),
+            state: State::Released,
             deferred: BTreeSet::new(),
         }
     }
@@ -81,10 +87,12 @@ impl Protocol for RicartAgrawala {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Demand::Enter) => self.on_enter(fx),
-            Event::Request(Demand::Exit) => self.on_exit(fx),
+            Event::Request(ExclusionRequest::Enter) => self.on_enter(fx),
+            Event::Request(ExclusionRequest::Exit) => self.on_exit(fx),
             Event::Indication(Arrival { from, msg }) => match msg {
-                Message::Request(since) if since.by == from => self.on_request(from, since, fx),
+                Message::Request(timestamp) if timestamp.node == from => {
+                    self.on_request(from, timestamp, fx)
+                }
                 Message::Request(_) => fx.mark("exclusion_message_refused"),
                 Message::Reply => self.on_reply(from, fx),
             },
@@ -95,38 +103,41 @@ impl Protocol for RicartAgrawala {
 
 impl RicartAgrawala {
     fn on_enter(&mut self, fx: &mut impl Effects<Self>) {
-        if self.state != State::Outside {
+        if self.state != State::Released {
             return;
         }
         let me = fx.me();
-        let since = self.clock.tick(me, || fx.now());
+        let timestamp = self.clock.tick(me, || fx.now());
         let others = (0..fx.nodes()).map(NodeId).filter(|node| *node != me);
-        let missing = others.collect();
-        self.state = State::Waits { since, missing };
-        fx.send(Group::Others, Message::Request(since));
-        self.enter_if_free(fx);
+        let outstanding_replies = others.collect();
+        self.state = State::Wanted {
+            timestamp,
+            outstanding_replies,
+        };
+        fx.send(Group::Others, Message::Request(timestamp));
+        self.enter_if_all_replied(fx);
     }
 
     fn on_exit(&mut self, fx: &mut impl Effects<Self>) {
-        if self.state != State::Inside {
+        if self.state != State::Held {
             return;
         }
-        self.state = State::Outside;
-        fx.indicate(Notice::Exited);
+        self.state = State::Released;
+        fx.indicate(ExclusionIndication::Exited);
         for node in take(&mut self.deferred) {
             fx.send(node, Message::Reply);
         }
     }
 
-    fn on_request(&mut self, from: NodeId, since: LamportTime, fx: &mut impl Effects<Self>) {
+    fn on_request(&mut self, from: NodeId, timestamp: LamportTime, fx: &mut impl Effects<Self>) {
         let me = fx.me();
-        self.clock.receive(me, &since, || fx.now());
-        let is_first = match &self.state {
-            State::Outside => false,
-            State::Waits { since: own, .. } => *own < since,
-            State::Inside => true,
+        self.clock.receive(me, &timestamp, || fx.now());
+        let has_priority = match &self.state {
+            State::Released => false,
+            State::Wanted { timestamp: own, .. } => *own < timestamp,
+            State::Held => true,
         };
-        if is_first {
+        if has_priority {
             fx.mark("reply_deferred");
             self.deferred.insert(from);
         } else {
@@ -135,21 +146,25 @@ impl RicartAgrawala {
     }
 
     fn on_reply(&mut self, from: NodeId, fx: &mut impl Effects<Self>) {
-        let is_awaited = match &mut self.state {
-            State::Waits { missing, .. } => missing.remove(&from),
-            State::Outside | State::Inside => false,
+        let is_expected = match &mut self.state {
+            State::Wanted {
+                outstanding_replies,
+                ..
+            } => outstanding_replies.remove(&from),
+            State::Released | State::Held => false,
         };
-        if is_awaited {
-            self.enter_if_free(fx);
+        if is_expected {
+            self.enter_if_all_replied(fx);
         } else {
             fx.mark("exclusion_message_refused");
         }
     }
 
-    fn enter_if_free(&mut self, fx: &mut impl Effects<Self>) {
-        if matches!(&self.state, State::Waits { missing, .. } if missing.is_empty()) {
-            self.state = State::Inside;
-            fx.indicate(Notice::Entered);
+    fn enter_if_all_replied(&mut self, fx: &mut impl Effects<Self>) {
+        if matches!(&self.state, State::Wanted { outstanding_replies, .. } if outstanding_replies.is_empty())
+        {
+            self.state = State::Held;
+            fx.indicate(ExclusionIndication::Entered);
         }
     }
 }
@@ -157,13 +172,13 @@ impl RicartAgrawala {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
     type Fx = Effect<RicartAgrawala>;
 
     fn request(from: u32, count: u64) -> Arrival<Message> {
         let from = NodeId(from);
-        let msg = Message::Request(LamportTime { count, by: from });
+        let msg = Message::Request(LamportTime { count, node: from });
         Arrival { from, msg }
     }
 
@@ -172,31 +187,43 @@ mod tests {
         Arrival { from, msg }
     }
 
-    fn answers(to: u32) -> Fx {
+    fn reply_to(to: u32) -> Fx {
         let (to, msg) = (Group::One(NodeId(to)), Message::Reply);
         Effect::Request(Transmit { to, msg })
     }
 
-    /// Process 0 asks at time 1: process 1 did so at the same time and waits, process 2 is older.
+    /// Process 0 requests at time 1. Process 1 has the same time and loses the tie. The request of process 2 is older.
     #[test]
-    fn the_older_request_is_answered_at_once() {
-        let mut rig = Rig::new(RicartAgrawala::new());
-        rig.boot().request(Demand::Enter).effects();
-        assert_eq!(rig.indication(request(1, 1)).effects(), []);
-        assert_eq!(rig.indication(request(2, 0)).effects(), [answers(2)]);
-        assert_eq!(rig.indication(reply(1)).effects(), []);
-        assert_eq!(rig.indication(reply(1)).effects(), [], "the same again");
-        let entered = rig.indication(reply(2)).effects();
-        assert_eq!(entered, [Effect::Indicate(Notice::Entered)]);
-        assert_eq!(rig.indication(request(2, 2)).effects(), [], "it is inside");
-        let left = [Effect::Indicate(Notice::Exited), answers(1), answers(2)];
-        assert_eq!(rig.request(Demand::Exit).effects(), left);
-        assert_eq!(rig.request(Demand::Exit).effects(), []);
+    fn replies_to_older_request_and_defers_newer() {
+        let mut harness = TestHarness::new(RicartAgrawala::new());
+        harness.boot().request(ExclusionRequest::Enter).effects();
+        assert_eq!(harness.indication(request(1, 1)).effects(), []);
+        assert_eq!(harness.indication(request(2, 0)).effects(), [reply_to(2)]);
+        assert_eq!(harness.indication(reply(1)).effects(), []);
+        assert_eq!(
+            harness.indication(reply(1)).effects(),
+            [],
+            "a duplicate reply is ignored"
+        );
+        let entered = harness.indication(reply(2)).effects();
+        assert_eq!(entered, [Effect::Indicate(ExclusionIndication::Entered)]);
+        assert_eq!(
+            harness.indication(request(2, 2)).effects(),
+            [],
+            "the reply is deferred in the critical section"
+        );
+        let exited = [
+            Effect::Indicate(ExclusionIndication::Exited),
+            reply_to(1),
+            reply_to(2),
+        ];
+        assert_eq!(harness.request(ExclusionRequest::Exit).effects(), exited);
+        assert_eq!(harness.request(ExclusionRequest::Exit).effects(), []);
         let marks = [
             "reply_deferred",
             "exclusion_message_refused",
             "reply_deferred",
         ];
-        assert_eq!(rig.marks(), marks);
+        assert_eq!(harness.marks(), marks);
     }
 }

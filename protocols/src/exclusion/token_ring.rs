@@ -1,17 +1,20 @@
-//! Mutual exclusion by a token that goes round a ring: who has it may enter.
+//! Token ring mutual exclusion: a token circulates around a ring, and only its holder may enter the critical section.
 //!
-//! Source: Coulouris et al. 2011, 15.2, the ring-based algorithm (Le Lann 1977). Needs perfect links, offers mutual exclusion (ME1,
-//! ME2). Cost: a message for each step of the token, whether anybody wants to enter or not; up to N−1 steps to enter, and as
-//! many from an exit to the next entry. Model: no crash: the token is lost with who has it, or stops before who is down.
-//! Processes enter in the order of the ring, not in that of their requests.
+//! Source: the ring-based algorithm in Coulouris et al. 2011, section 15.2 (Le Lann 1977).
+//!
+//! * Requires perfect links. Provides mutual exclusion with safety (ME1) and liveness (ME2). Processes enter in ring
+//!   order, not in request order.
+//! * Cost: one message per hop of the token, even if no process has requested entry. Entering takes up to N−1 message
+//!   delays, and so does the handoff from an exit to the next entry.
+//! * Fault model: no crashes. The token is lost if its holder crashes, and cannot get past a crashed process.
 
 use core::fmt;
 
-use abstractions::exclusion::{Demand, Exclusion, Notice};
+use abstractions::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-/// The token: all that is sent.
+/// The token, which is the only message of the algorithm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Token;
 
@@ -21,43 +24,45 @@ impl fmt::Display for Token {
     }
 }
 
-/// The only timer of the layer.
+/// The timer that makes an idle process forward the token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct PassOn;
+pub struct ForwardTimer;
 
-impl fmt::Display for PassOn {
+impl fmt::Display for ForwardTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("pass the token on")
     }
 }
 
-/// One process. Process 0 has the token at first.
+/// A process in the token ring. Process 0 holds the token initially.
 ///
-/// Marks `exclusion_message_refused` for a second token.
+/// Marks `exclusion_message_refused` when it receives a second token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct TokenRing {
-    /// How long a process that does not want to enter keeps the token.
-    rest: Span,
+    /// Time for which a process with no pending request keeps the token.
+    idle_hold_time: SimDuration,
     has_token: bool,
     state: State,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum State {
-    Outside,
-    Waits,
-    Inside,
+    Released,
+    Wanted,
+    Held,
 }
 
 impl TokenRing {
-    /// A process that is outside. It keeps the token for `rest` if it does not want to enter: with none a token that nobody wants
-    /// goes round as fast as messages do.
+    /// Creates a process outside the critical section.
+    ///
+    /// With no pending request, the process keeps the token for `idle_hold_time`. If that is zero, an unused token
+    /// circulates as fast as the network allows.
     #[must_use]
-    pub const fn new(rest: Span) -> Self {
+    pub const fn new(idle_hold_time: SimDuration) -> Self {
         TokenRing {
-            rest,
+            idle_hold_time,
             has_token: false,
-            state: State::Outside,
+            state: State::Released,
         }
     }
 }
@@ -65,32 +70,32 @@ impl TokenRing {
 impl Protocol for TokenRing {
     type Offers = Exclusion;
     type Needs = Link<Token, Perfect>;
-    type Timer = PassOn;
+    type Timer = ForwardTimer;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            // Who recovers does not know where the token is: it makes no second one.
+            // Create the token only on the first boot. After a restart, it may exist elsewhere in the ring.
             Event::Boot(boot) if boot.incarnation == 0 && fx.me() == NodeId(0) => {
                 self.on_token(fx);
             }
             Event::Boot(_) => (),
-            Event::Request(Demand::Enter) if self.state == State::Outside => {
-                self.state = State::Waits;
+            Event::Request(ExclusionRequest::Enter) if self.state == State::Released => {
+                self.state = State::Wanted;
                 if self.has_token {
-                    fx.disarm(PassOn);
+                    fx.disarm(ForwardTimer);
                     self.enter(fx);
                 }
             }
-            Event::Request(Demand::Exit) if self.state == State::Inside => {
-                self.state = State::Outside;
-                fx.indicate(Notice::Exited);
-                self.pass_on(fx);
+            Event::Request(ExclusionRequest::Exit) if self.state == State::Held => {
+                self.state = State::Released;
+                fx.indicate(ExclusionIndication::Exited);
+                self.forward_token(fx);
             }
             Event::Request(_) => (),
             Event::Indication(_) if self.has_token => fx.mark("exclusion_message_refused"),
             Event::Indication(Arrival { msg: Token, .. }) => self.on_token(fx),
-            Event::Timer(PassOn) => self.pass_on(fx),
+            Event::Timer(ForwardTimer) => self.forward_token(fx),
         }
     }
 }
@@ -98,23 +103,23 @@ impl Protocol for TokenRing {
 impl TokenRing {
     fn on_token(&mut self, fx: &mut impl Effects<Self>) {
         self.has_token = true;
-        if self.state == State::Waits {
+        if self.state == State::Wanted {
             self.enter(fx);
-        } else if self.rest > Span::ZERO {
-            fx.arm(PassOn, self.rest);
+        } else if self.idle_hold_time > SimDuration::ZERO {
+            fx.arm(ForwardTimer, self.idle_hold_time);
         } else {
-            self.pass_on(fx);
+            self.forward_token(fx);
         }
     }
 
     fn enter(&mut self, fx: &mut impl Effects<Self>) {
-        self.state = State::Inside;
-        fx.indicate(Notice::Entered);
+        self.state = State::Held;
+        fx.indicate(ExclusionIndication::Entered);
     }
 
-    fn pass_on(&mut self, fx: &mut impl Effects<Self>) {
+    fn forward_token(&mut self, fx: &mut impl Effects<Self>) {
         let next = NodeId((fx.me().0 + 1) % fx.nodes());
-        // A process that is alone keeps it.
+        // In a ring of one, the process keeps the token.
         if next != fx.me() {
             self.has_token = false;
             fx.send(next, Token);
@@ -125,11 +130,11 @@ impl TokenRing {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
-    const REST: Span = Span::from_millis(1);
+    const IDLE_HOLD_TIME: SimDuration = SimDuration::from_millis(1);
 
-    fn pass_on(to: u32) -> Effect<TokenRing> {
+    fn forward_token(to: u32) -> Effect<TokenRing> {
         let (to, msg) = (Group::One(NodeId(to)), Token);
         Effect::Request(Transmit { to, msg })
     }
@@ -140,25 +145,34 @@ mod tests {
     }
 
     #[test]
-    fn who_has_the_token_enters_or_passes_it_on() {
-        let mut rig = Rig::new(TokenRing::new(REST));
-        assert_eq!(rig.boot().effects(), [Effect::Arm(PassOn, REST)]);
-        let entered = Effect::Indicate(Notice::Entered);
-        let at_once = [Effect::Disarm(PassOn), entered.clone()];
-        assert_eq!(rig.request(Demand::Enter).effects(), at_once);
-        let left = [Effect::Indicate(Notice::Exited), pass_on(1)];
-        assert_eq!(rig.request(Demand::Exit).effects(), left);
-        assert_eq!(rig.request(Demand::Enter).effects(), []);
-        assert_eq!(rig.indication(token()).effects(), [entered]);
-        assert_eq!(rig.indication(token()).effects(), []);
-        assert_eq!(rig.marks(), ["exclusion_message_refused"]);
+    fn token_holder_enters_or_forwards_token() {
+        let mut harness = TestHarness::new(TokenRing::new(IDLE_HOLD_TIME));
+        assert_eq!(
+            harness.boot().effects(),
+            [Effect::Arm(ForwardTimer, IDLE_HOLD_TIME)]
+        );
+        let entered = Effect::Indicate(ExclusionIndication::Entered);
+        let immediate_entry = [Effect::Disarm(ForwardTimer), entered.clone()];
+        assert_eq!(
+            harness.request(ExclusionRequest::Enter).effects(),
+            immediate_entry
+        );
+        let exited = [
+            Effect::Indicate(ExclusionIndication::Exited),
+            forward_token(1),
+        ];
+        assert_eq!(harness.request(ExclusionRequest::Exit).effects(), exited);
+        assert_eq!(harness.request(ExclusionRequest::Enter).effects(), []);
+        assert_eq!(harness.indication(token()).effects(), [entered]);
+        assert_eq!(harness.indication(token()).effects(), []);
+        assert_eq!(harness.marks(), ["exclusion_message_refused"]);
     }
 
     #[test]
-    fn the_ring_is_closed_and_has_one_token() {
-        let mut rig = Rig::new(TokenRing::new(Span::ZERO));
-        rig.as_node(NodeId(2), 3);
-        assert_eq!(rig.boot().effects(), []);
-        assert_eq!(rig.indication(token()).effects(), [pass_on(0)]);
+    fn last_process_starts_without_token_and_forwards_to_first() {
+        let mut harness = TestHarness::new(TokenRing::new(SimDuration::ZERO));
+        harness.as_node(NodeId(2), 3);
+        assert_eq!(harness.boot().effects(), []);
+        assert_eq!(harness.indication(token()).effects(), [forward_token(0)]);
     }
 }

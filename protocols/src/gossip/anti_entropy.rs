@@ -1,15 +1,25 @@
-//! Anti-entropy, a simple epidemic: every round, everybody compares what it knows with a random other, and differences are
-//! resolved.
+//! Anti-entropy, a simple epidemic. In every round, each process contacts a random peer and resolves the differences
+//! between their databases.
 //!
-//! Source: Demers et al. 1987, 1.3. Needs fair-loss links, offers probabilistic broadcast (PB1 to PB3). Cost: with whole
-//! states one contact a round for each process that knows something (for every process, if it pulls), with all it knows in
-//! every contact; with digests a digest a contact, and copies of what is missing only: n−1 of an update by pulling, some
-//! more by pushing, for two may bring the same in one round. Rounds until everybody knows an update: about log₂ n + ln n by
-//! pushing, log₂ n + log₂ ln n by pulling, log₃ n + log₂ ln n by both.
-//! Model: rounds on true clocks, delays below a third of a round; loss and crashes make it slower.
-//! Never stops by itself, and so never misses anybody; told to be patient for so many rounds only, it may. It keeps all that
-//! it has heard: that is the state to be compared. A caster that recovers counts anew, so that what it casts then is
-//! taken for what it cast before. An update that is deleted comes back (no death certificates here).
+//! Source: Demers et al. 1987, §1.3. Uses fair-loss links. Implements probabilistic broadcast (PB1 to PB3).
+//!
+//! Cost: one contact per round for each process that has an update, or for every process with pull. With full-state
+//! exchange, each contact transfers the whole database. With digests, each contact transfers one digest and only the
+//! missing updates. Pull then sends n−1 copies of an update. Push sends a few more, because two peers may send the same
+//! update in one round.
+//!
+//! An update reaches all processes in about log₂ n + ln n rounds with push, log₂ n + log₂ ln n with pull, and log₃ n +
+//! log₂ ln n with push-pull.
+//!
+//! Model: rounds on accurate clocks, with message delays below a third of a round. Loss and crashes slow down
+//! convergence.
+//!
+//! By default the protocol never stops, so it eventually reaches every process. With a limit on idle rounds, it may
+//! miss some.
+//!
+//! Limitations: a process keeps every update, because the updates are the database that it compares. A restarted sender
+//! reuses sequence numbers, so its new updates are treated as duplicates. There are no death certificates, so a deleted
+//! update would be resurrected.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -18,38 +28,39 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
 use super::data::Data;
-use super::rounds::{Contact, RoundTimer, Rounds};
-use super::targets::another;
-use crate::multicast::{Cast, Multicast, Probabilistic};
+use super::rounds::{ContactMode, RoundTimer, Rounds};
+use super::targets::random_peer;
+use crate::multicast::{Broadcast, Multicast, Probabilistic};
 
-/// What is sent to find out what differs.
+/// The data that processes exchange to find differences.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Exchange {
-    /// All that is known.
+pub enum ExchangeMode {
+    /// The whole database.
     State,
-    /// The names of all that is known, and then what is missing.
+    /// A digest of update IDs, followed by the missing updates.
     Digest,
 }
 
-/// How states are compared.
+/// Anti-entropy settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct AntiEntropySettings {
-    /// Whose differences are resolved.
-    pub contact: Contact,
-    /// What is sent for it.
-    pub exchange: Exchange,
-    /// A process makes no more contacts when it has heard nothing new for so many rounds; for ever if it does not say.
-    pub patience: Option<u32>,
+    /// The direction in which updates flow: push, pull or push-pull.
+    pub contact: ContactMode,
+    /// The data exchanged in a contact.
+    pub exchange: ExchangeMode,
+    /// Number of rounds without a new update after which a process stops initiating contacts. `None` means no limit.
+    pub max_idle_rounds: Option<u32>,
 }
 
-/// What processes say to each other.
+/// A wire message of anti-entropy.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum AntiEntropyMessage<P> {
     /// An update.
     Data(Data<P>),
-    /// The names of all that the sender knows, in order. With whole states it names nothing, and all is sent back.
+    /// The sorted IDs of the sender's updates. With full-state exchange, the list is empty and requests the whole
+    /// database.
     Digest(Vec<MsgId>),
-    /// Asks for updates by their names.
+    /// A request for the updates with these IDs.
     Request(Vec<MsgId>),
 }
 
@@ -63,49 +74,56 @@ impl<P: fmt::Display> fmt::Display for AntiEntropyMessage<P> {
     }
 }
 
-/// An update that is known, and the round in which it was heard.
+/// An update and the round in which it was received.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct KnownUpdate<P> {
+struct StoredUpdate<P> {
     data: Data<P>,
-    since: u64,
+    received_round: u64,
 }
 
-/// One node.
+/// The anti-entropy layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct AntiEntropy<P> {
     rounds: Rounds,
     settings: AntiEntropySettings,
-    ids: MsgIds,
-    /// The first round in which it makes no contact, if nothing new comes.
-    until: u64,
-    /// By their names.
-    known: Vec<KnownUpdate<P>>,
+    ids: MsgIdGenerator,
+    /// The first round in which this process initiates no contact, unless a new update arrives.
+    active_until: u64,
+    /// All updates, sorted by ID.
+    database: Vec<StoredUpdate<P>>,
 }
 
 impl<P> AntiEntropy<P> {
-    /// A node that knows nothing.
+    /// Creates the layer with an empty database.
     #[must_use]
     pub const fn new(settings: AntiEntropySettings, rounds: Rounds) -> Self {
         AntiEntropy {
             rounds,
             settings,
-            ids: MsgIds::new(),
-            until: 0,
-            known: Vec::new(),
+            ids: MsgIdGenerator::new(),
+            active_until: 0,
+            database: Vec::new(),
         }
     }
 
-    /// The same node with a state that it knows from the beginning; it delivers nothing of it.
+    /// Adds an update to the initial database. The update is not delivered.
     #[must_use]
-    pub fn knowing(mut self, data: Data<P>) -> Self {
-        if let Err(place) = self.place(data.id) {
-            self.known.insert(place, KnownUpdate { data, since: 0 });
+    pub fn with_initial_update(mut self, data: Data<P>) -> Self {
+        if let Err(index) = self.find_update(data.id) {
+            self.database.insert(
+                index,
+                StoredUpdate {
+                    data,
+                    received_round: 0,
+                },
+            );
         }
         self
     }
 
-    fn place(&self, id: MsgId) -> Result<usize, usize> {
-        self.known.binary_search_by_key(&id, |known| known.data.id)
+    fn find_update(&self, id: MsgId) -> Result<usize, usize> {
+        self.database
+            .binary_search_by_key(&id, |stored| stored.data.id)
     }
 }
 
@@ -117,22 +135,22 @@ impl<P: Payload> Protocol for AntiEntropy<P> {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(_) => self.take_heart(fx),
-            Event::Request(Cast(payload)) => {
+            Event::Boot(_) => self.reset_idle_limit(fx),
+            Event::Request(Broadcast(payload)) => {
                 let id = self.ids.next(fx.me());
-                self.hear(Data { id, payload }, fx);
+                self.on_update(Data { id, payload }, fx);
             }
             Event::Indication(Arrival { from, msg }) => match msg {
-                AntiEntropyMessage::Data(data) => self.hear(data, fx),
-                AntiEntropyMessage::Digest(theirs) => self.on_digest(from, &theirs, fx),
-                AntiEntropyMessage::Request(wanted) => {
-                    self.send_known(from, fx, |id| wanted.binary_search(&id).is_ok());
+                AntiEntropyMessage::Data(data) => self.on_update(data, fx),
+                AntiEntropyMessage::Digest(peer_digest) => self.on_digest(from, &peer_digest, fx),
+                AntiEntropyMessage::Request(requested) => {
+                    self.send_updates(from, fx, |id| requested.binary_search(&id).is_ok());
                 }
             },
             Event::Timer(RoundTimer::Round) => {
-                self.rounds.begun();
-                self.go_on(fx);
-                if self.is_busy(fx) && self.rounds.contact_now(fx) {
+                self.rounds.start_round();
+                self.schedule_round(fx);
+                if self.is_active(fx) && self.rounds.schedule_contact(fx) {
                     self.contact(fx);
                 }
             }
@@ -142,23 +160,25 @@ impl<P: Payload> Protocol for AntiEntropy<P> {
 }
 
 impl<P: Payload> AntiEntropy<P> {
-    /// Whoever pulls never knows whether there is something to hear.
-    fn is_busy(&self, fx: &mut impl Effects<Self>) -> bool {
-        let patient = self.settings.patience.is_none() || self.rounds.current(fx) < self.until;
-        patient && (self.settings.contact.pulls() || !self.known.is_empty())
+    /// Returns whether this process should initiate contacts. With pull, it does so even with an empty database,
+    /// because a peer may have updates.
+    fn is_active(&self, fx: &mut impl Effects<Self>) -> bool {
+        let within_idle_limit =
+            self.settings.max_idle_rounds.is_none() || self.rounds.current(fx) < self.active_until;
+        within_idle_limit && (self.settings.contact.pulls() || !self.database.is_empty())
     }
 
-    fn go_on(&mut self, fx: &mut impl Effects<Self>) {
-        if self.is_busy(fx) {
-            self.rounds.wake(fx);
+    fn schedule_round(&mut self, fx: &mut impl Effects<Self>) {
+        if self.is_active(fx) {
+            self.rounds.schedule_next(fx);
         }
     }
 
-    /// Something new: its patience begins anew, with the next round.
-    fn take_heart(&mut self, fx: &mut impl Effects<Self>) {
-        let patience = u64::from(self.settings.patience.unwrap_or(0));
-        self.until = self.rounds.current(fx) + 1 + patience;
-        self.go_on(fx);
+    /// Restarts the count of idle rounds, beginning with the next round.
+    fn reset_idle_limit(&mut self, fx: &mut impl Effects<Self>) {
+        let max_idle_rounds = u64::from(self.settings.max_idle_rounds.unwrap_or(0));
+        self.active_until = self.rounds.current(fx) + 1 + max_idle_rounds;
+        self.schedule_round(fx);
     }
 
     fn contact(&mut self, fx: &mut impl Effects<Self>) {
@@ -166,22 +186,22 @@ impl<P: Payload> AntiEntropy<P> {
         let AntiEntropySettings {
             contact, exchange, ..
         } = self.settings;
-        let has_something = self
-            .known
+        let has_updates = self
+            .database
             .iter()
-            .any(|known| self.rounds.knows(known.since, now));
-        if !contact.pulls() && !has_something {
+            .any(|stored| self.rounds.is_visible(stored.received_round, now));
+        if !contact.pulls() && !has_updates {
             return;
         }
-        let Some(other) = another(fx) else { return };
+        let Some(other) = random_peer(fx) else { return };
         match exchange {
-            Exchange::Digest => {
-                let ids = self.names(now);
+            ExchangeMode::Digest => {
+                let ids = self.digest(now);
                 fx.send(other, AntiEntropyMessage::Digest(ids));
             }
-            Exchange::State => {
+            ExchangeMode::State => {
                 if contact.pushes() {
-                    self.send_known(other, fx, |_| true);
+                    self.send_updates(other, fx, |_| true);
                 }
                 if contact.pulls() {
                     fx.send(other, AntiEntropyMessage::Digest(Vec::new()));
@@ -190,36 +210,42 @@ impl<P: Payload> AntiEntropy<P> {
         }
     }
 
-    /// The names of all that counts as known in this round.
-    fn names(&self, now: u64) -> Vec<MsgId> {
-        let known = self.known.iter();
-        let known = known.filter(|known| self.rounds.knows(known.since, now));
-        known.map(|known| known.data.id).collect()
+    /// Returns the IDs of the updates that are visible in round `now`.
+    fn digest(&self, now: u64) -> Vec<MsgId> {
+        let stored = self.database.iter();
+        let stored = stored.filter(|stored| self.rounds.is_visible(stored.received_round, now));
+        stored.map(|stored| stored.data.id).collect()
     }
 
-    fn send_known(
+    fn send_updates(
         &self,
         to: NodeId,
         fx: &mut impl Effects<Self>,
-        is_wanted: impl Fn(MsgId) -> bool,
+        should_send: impl Fn(MsgId) -> bool,
     ) {
         let now = self.rounds.current(fx);
-        for KnownUpdate { data, since } in &self.known {
-            if self.rounds.knows(*since, now) && is_wanted(data.id) {
+        for StoredUpdate {
+            data,
+            received_round,
+        } in &self.database
+        {
+            if self.rounds.is_visible(*received_round, now) && should_send(data.id) {
                 fx.send(to, AntiEntropyMessage::Data(data.clone()));
             }
         }
     }
 
-    fn on_digest(&mut self, from: NodeId, theirs: &[MsgId], fx: &mut impl Effects<Self>) {
+    fn on_digest(&mut self, from: NodeId, peer_digest: &[MsgId], fx: &mut impl Effects<Self>) {
         let AntiEntropySettings {
             contact, exchange, ..
         } = self.settings;
         if contact.pulls() {
-            self.send_known(from, fx, |id| theirs.binary_search(&id).is_err());
+            self.send_updates(from, fx, |id| peer_digest.binary_search(&id).is_err());
         }
-        if contact.pushes() && exchange == Exchange::Digest {
-            let missing = theirs.iter().filter(|id| self.place(**id).is_err());
+        if contact.pushes() && exchange == ExchangeMode::Digest {
+            let missing = peer_digest
+                .iter()
+                .filter(|id| self.find_update(**id).is_err());
             let missing: Vec<MsgId> = missing.copied().collect();
             if !missing.is_empty() {
                 fx.send(from, AntiEntropyMessage::Request(missing));
@@ -227,27 +253,33 @@ impl<P: Payload> AntiEntropy<P> {
         }
     }
 
-    fn hear(&mut self, data: Data<P>, fx: &mut impl Effects<Self>) {
-        let Err(place) = self.place(data.id) else {
+    fn on_update(&mut self, data: Data<P>, fx: &mut impl Effects<Self>) {
+        let Err(index) = self.find_update(data.id) else {
             return;
         };
         fx.indicate(data.deliver());
-        let since = self.rounds.current(fx);
-        self.known.insert(place, KnownUpdate { data, since });
-        self.take_heart(fx);
+        let received_round = self.rounds.current(fx);
+        self.database.insert(
+            index,
+            StoredUpdate {
+                data,
+                received_round,
+            },
+        );
+        self.reset_idle_limit(fx);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::rounds::Decisions;
+    use super::super::rounds::RoundModel;
     use super::*;
     use alloc::vec;
-    use sim_core::kernel::env::Choices;
-    use sim_core::kernel::random::{Key, Purpose};
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::env::ChoiceSource;
+    use sim_core::kernel::random::{DrawKey, Purpose};
+    use sim_core::kernel::test_harness::TestHarness;
 
-    const SECOND: Span = Span::from_secs(1);
+    const SECOND: SimDuration = SimDuration::from_secs(1);
 
     fn id(origin: u32) -> MsgId {
         MsgId {
@@ -263,20 +295,32 @@ mod tests {
         }
     }
 
-    /// A node that knows the updates of processes 1 and 2, in its first round.
-    fn bench(contact: Contact, exchange: Exchange, patience: Option<u32>) -> Rig<AntiEntropy<u8>> {
+    /// Returns a harness for a process in its first round that has updates from processes 1 and 2.
+    fn setup(
+        contact: ContactMode,
+        exchange: ExchangeMode,
+        max_idle_rounds: Option<u32>,
+    ) -> TestHarness<AntiEntropy<u8>> {
         let settings = AntiEntropySettings {
             contact,
             exchange,
-            patience,
+            max_idle_rounds,
         };
-        let layer = AntiEntropy::new(settings, Rounds::every(SECOND, Decisions::Snapshot));
-        let mut rig = Rig::new(layer.knowing(data(2)).knowing(data(1)));
-        rig.as_node(NodeId(0), 9).boot().wait(SECOND).effects();
-        rig
+        let layer = AntiEntropy::new(settings, Rounds::every(SECOND, RoundModel::Snapshot));
+        let mut harness = TestHarness::new(
+            layer
+                .with_initial_update(data(2))
+                .with_initial_update(data(1)),
+        );
+        harness
+            .as_node(NodeId(0), 9)
+            .boot()
+            .advance(SECOND)
+            .effects();
+        harness
     }
 
-    fn sent(rig: &mut Rig<AntiEntropy<u8>>) -> Vec<(u32, AntiEntropyMessage<u8>)> {
+    fn sent(harness: &mut TestHarness<AntiEntropy<u8>>) -> Vec<(u32, AntiEntropyMessage<u8>)> {
         let sent = |effect| match effect {
             Effect::Request(Transmit {
                 to: Group::One(to),
@@ -284,113 +328,124 @@ mod tests {
             }) => Some((to.0, msg)),
             _ => None,
         };
-        rig.effects().into_iter().filter_map(sent).collect()
+        harness.effects().into_iter().filter_map(sent).collect()
     }
 
-    fn contact(rig: &mut Rig<AntiEntropy<u8>>) -> Vec<(u32, AntiEntropyMessage<u8>)> {
-        sent(rig.choices(&[3]).timer(RoundTimer::Round))
+    fn contact(harness: &mut TestHarness<AntiEntropy<u8>>) -> Vec<(u32, AntiEntropyMessage<u8>)> {
+        sent(harness.choices(&[3]).timer(RoundTimer::Round))
     }
 
-    fn answer(
-        rig: &mut Rig<AntiEntropy<u8>>,
+    fn receive(
+        harness: &mut TestHarness<AntiEntropy<u8>>,
         msg: AntiEntropyMessage<u8>,
     ) -> Vec<(u32, AntiEntropyMessage<u8>)> {
         let from = NodeId(5);
-        sent(rig.indication(Arrival { from, msg }))
+        sent(harness.indication(Arrival { from, msg }))
     }
 
     #[test]
-    fn whole_states_go_both_ways() {
+    fn exchanges_full_state_by_push_and_pull() {
         use AntiEntropyMessage::{Data, Digest};
         let both = |to| vec![(to, Data(data(1))), (to, Data(data(2)))];
-        let mut push = bench(Contact::Push, Exchange::State, None);
+        let mut push = setup(ContactMode::Push, ExchangeMode::State, None);
         assert_eq!(contact(&mut push), both(4));
-        let mut pull = bench(Contact::Pull, Exchange::State, None);
+        let mut pull = setup(ContactMode::Pull, ExchangeMode::State, None);
         assert_eq!(contact(&mut pull), [(4, Digest(vec![]))]);
-        assert_eq!(answer(&mut pull, Digest(vec![])), both(5));
+        assert_eq!(receive(&mut pull, Digest(vec![])), both(5));
     }
 
     #[test]
-    fn digests_find_what_is_missing_on_either_side() {
+    fn digests_resolve_differences_in_both_directions() {
         use AntiEntropyMessage::{Data, Digest, Request};
-        let mut rig = bench(Contact::PushPull, Exchange::Digest, None);
-        assert_eq!(contact(&mut rig), [(4, Digest(vec![id(1), id(2)]))]);
-        let answers = answer(&mut rig, Digest(vec![id(2), id(3)]));
-        assert_eq!(answers, [(5, Data(data(1))), (5, Request(vec![id(3)]))]);
-        let given = answer(&mut rig, Request(vec![id(2), id(8)]));
-        assert_eq!(given, [(5, Data(data(2)))], "and not what it does not know");
+        let mut harness = setup(ContactMode::PushPull, ExchangeMode::Digest, None);
+        assert_eq!(contact(&mut harness), [(4, Digest(vec![id(1), id(2)]))]);
+        let responses = receive(&mut harness, Digest(vec![id(2), id(3)]));
+        assert_eq!(responses, [(5, Data(data(1))), (5, Request(vec![id(3)]))]);
+        let updates = receive(&mut harness, Request(vec![id(2), id(8)]));
+        assert_eq!(updates, [(5, Data(data(2)))], "unknown IDs are ignored");
     }
 
-    /// Snapshot: what is learnt in a round is told from the next.
+    /// With snapshot decisions, an update received in one round is shared from the next round on.
     #[test]
-    fn what_is_new_counts_from_the_next_round_on() {
-        let mut rig = bench(Contact::Pull, Exchange::Digest, None);
-        assert_eq!(answer(&mut rig, AntiEntropyMessage::Data(data(3))), []);
+    fn new_update_is_visible_from_next_round() {
+        let mut harness = setup(ContactMode::Pull, ExchangeMode::Digest, None);
+        assert_eq!(receive(&mut harness, AntiEntropyMessage::Data(data(3))), []);
         let all = AntiEntropyMessage::Digest(vec![id(1), id(2)]);
-        assert_eq!(answer(&mut rig, all.clone()), []);
-        rig.wait(SECOND);
+        assert_eq!(receive(&mut harness, all.clone()), []);
+        harness.advance(SECOND);
         assert_eq!(
-            answer(&mut rig, all),
+            receive(&mut harness, all),
             [(5, AntiEntropyMessage::Data(data(3)))]
         );
     }
 
-    /// Without common rounds the pauses are exponential: a share of 1/e is longer than their mean. What is new is told at
-    /// once, and patience counts contacts.
+    /// In the asynchronous model, the intervals between contacts are exponential, so a fraction 1/e of them exceeds the
+    /// mean. New updates are shared immediately, and the idle limit counts contacts.
     #[test]
-    fn each_goes_by_itself_if_there_are_no_common_rounds() {
+    fn asynchronous_contacts_form_poisson_process() {
         let settings = AntiEntropySettings {
-            contact: Contact::Push,
-            exchange: Exchange::State,
-            patience: Some(20_000),
+            contact: ContactMode::Push,
+            exchange: ExchangeMode::State,
+            max_idle_rounds: Some(20_000),
         };
-        let rounds = Rounds::every(SECOND, Decisions::Asynchronous);
-        let mut rig = Rig::new(AntiEntropy::new(settings, rounds).knowing(data(1)));
-        rig.as_node(NodeId(0), 9).env().choices = Choices::Keyed {
-            key: Key::new(1, Purpose::Choice),
-            made: 0,
+        let rounds = Rounds::every(SECOND, RoundModel::Asynchronous);
+        let mut harness =
+            TestHarness::new(AntiEntropy::new(settings, rounds).with_initial_update(data(1)));
+        harness.as_node(NodeId(0), 9).env().choices = ChoiceSource::Keyed {
+            key: DrawKey::new(1, Purpose::Choice),
+            choice_count: 0,
         };
-        let (mut pauses, mut told) = (Vec::new(), 0);
-        let mut effects = rig.boot().effects();
-        while let Some(pause) = effects.iter().find_map(|effect| match effect {
-            Effect::Arm(RoundTimer::Round, pause) => Some(*pause),
+        let (mut intervals, mut contacts) = (Vec::new(), 0);
+        let mut effects = harness.boot().effects();
+        while let Some(interval) = effects.iter().find_map(|effect| match effect {
+            Effect::Arm(RoundTimer::Round, interval) => Some(*interval),
             _ => None,
         }) {
-            pauses.push(pause);
-            effects = rig.wait(pause).timer(RoundTimer::Round).effects();
+            intervals.push(interval);
+            effects = harness.advance(interval).timer(RoundTimer::Round).effects();
             let sends = |effect: &&Effect<_>| matches!(effect, Effect::Request(_));
-            told += effects.iter().filter(sends).count();
+            contacts += effects.iter().filter(sends).count();
         }
-        assert_eq!((pauses.len(), told), (20_001, 20_000));
-        let count = pauses.len() as f64;
-        let seconds = |pause: &Span| pause.as_nanos() as f64 / 1e9;
-        let mean = pauses.iter().map(seconds).sum::<f64>() / count;
-        let long = pauses.iter().filter(|pause| **pause > SECOND).count() as f64 / count;
-        // Five standard deviations.
-        assert!((mean - 1.0).abs() < 0.035, "mean {mean}");
-        assert!((long - 0.3679).abs() < 0.017, "longer than that {long}");
-        // It hears something new, and tells it before its round is over.
+        assert_eq!((intervals.len(), contacts), (20_001, 20_000));
+        let count = intervals.len() as f64;
+        let seconds = |interval: &SimDuration| interval.as_nanos() as f64 / 1e9;
+        let mean = intervals.iter().map(seconds).sum::<f64>() / count;
+        let long = intervals
+            .iter()
+            .filter(|interval| **interval > SECOND)
+            .count() as f64
+            / count;
+        // The tolerances are five standard deviations.
+        assert!((mean - 1.0).abs() < 0.035, "mean interval: {mean}");
+        assert!(
+            (long - 0.3679).abs() < 0.017,
+            "fraction of intervals above the mean: {long}"
+        );
+        // A new update is shared at the next contact, without waiting for a full round.
         let msg = AntiEntropyMessage::Data(data(3));
         let from = NodeId(5);
-        rig.indication(Arrival { from, msg }).effects();
-        assert_eq!(sent(rig.timer(RoundTimer::Round)).len(), 2);
+        harness.indication(Arrival { from, msg }).effects();
+        assert_eq!(sent(harness.timer(RoundTimer::Round)).len(), 2);
     }
 
     #[test]
-    fn patience_ends_and_begins_anew() {
-        let mut rig = bench(Contact::Push, Exchange::State, Some(2));
-        let mut is_told = |news: bool| {
-            if news {
-                answer(&mut rig, AntiEntropyMessage::Data(data(3)));
+    fn new_update_resets_idle_limit() {
+        let mut harness = setup(ContactMode::Push, ExchangeMode::State, Some(2));
+        let mut makes_contact = |has_new_update: bool| {
+            if has_new_update {
+                receive(&mut harness, AntiEntropyMessage::Data(data(3)));
             }
-            let told = !contact(&mut rig).is_empty();
-            rig.wait(SECOND);
-            told
+            let contacts = !contact(&mut harness).is_empty();
+            harness.advance(SECOND);
+            contacts
         };
-        assert_eq!([false; 4].map(&mut is_told), [true, true, false, false]);
-        // In the round itself, for the test lets its timer run out then too, and in two more.
         assert_eq!(
-            [true, false, false, false].map(is_told),
+            [false; 4].map(&mut makes_contact),
+            [true, true, false, false]
+        );
+        // The process makes contacts in two more rounds, and also in the current one because the test fires the timer.
+        assert_eq!(
+            [true, false, false, false].map(makes_contact),
             [true, true, true, false]
         );
     }

@@ -1,4 +1,6 @@
-//! `Data`: what an epidemic spreads. Every gossip puts its update on the wire under this one name, so that traffic can be
-//! counted: the kinds of all else (requests, digests, feedback) are different.
+//! The `Data` message, which carries an update.
+//!
+//! All gossip protocols use this message kind for updates, so update traffic can be counted separately from requests,
+//! digests and feedback.
 
-pub use crate::multicast::Stamped as Data;
+pub use crate::multicast::DataMessage as Data;

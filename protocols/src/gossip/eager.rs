@@ -1,10 +1,16 @@
-//! Eager probabilistic broadcast: every copy is forwarded to k others, for R rounds, whether it is new or not.
+//! Eager Probabilistic Broadcast. Every received message, including duplicates, is forwarded to k random peers for up
+//! to R rounds.
 //!
-//! Source: Cachin, Guerraoui, Rodrigues, Alg. 3.9. Needs fair-loss links, offers probabilistic broadcast (PB1 to PB3). Cost:
-//! k(k^R − 1)/(k − 1) messages a cast exactly, if none is lost; at most R steps. Model: loss and crashes take a share.
-//! It forgets nothing that would make it cheaper: the number of messages grows with k^R, not with the number of processes.
-//! Who is reached by no copy never delivers. Who recovers has forgotten what it heard,
-//! and counts its casts anew: they are taken for those of before.
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.9. Uses fair-loss links. Implements probabilistic broadcast (PB1 to
+//! PB3).
+//!
+//! Cost: exactly k(k^R − 1)/(k − 1) messages per broadcast without loss, and at most R message delays. Duplicates are
+//! not suppressed, so the message count grows with k^R and is independent of the number of processes.
+//!
+//! Model: loss and crashes reduce the fraction of processes reached.
+//!
+//! Limitations: a process that the gossip misses never delivers. A restarted process forgets its delivered messages and
+//! reuses sequence numbers, so its new broadcasts are treated as duplicates.
 
 use core::fmt;
 use core::marker::PhantomData;
@@ -13,46 +19,46 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
 use super::data::Data;
-use super::targets::send_to_some;
-use crate::multicast::{Cast, Multicast, Probabilistic};
-use crate::seen::Seen;
+use super::targets::send_to_random_peers;
+use crate::multicast::{Broadcast, Multicast, Probabilistic};
+use crate::seen::SeenSet;
 
-/// A copy, and for how many rounds it is to travel, this one included.
+/// A gossip message with its remaining number of rounds.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename = "Data")]
-pub struct Forwarded<P> {
-    /// What is spread.
+pub struct EagerGossipMessage<P> {
+    /// The update being disseminated.
     pub data: Data<P>,
-    /// At least 1.
+    /// Number of remaining rounds, including the current one. At least 1.
     pub rounds: u32,
 }
 
-impl<P: fmt::Display> fmt::Display for Forwarded<P> {
+impl<P: fmt::Display> fmt::Display for EagerGossipMessage<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (Data { id, payload }, rounds) = (&self.data, self.rounds);
         write!(f, "Data{{{id} {payload} for {rounds}}}")
     }
 }
 
-/// One node.
+/// The eager probabilistic broadcast layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct EagerProbabilistic<P> {
     fanout: u32,
     rounds: u32,
-    ids: MsgIds,
-    seen: Seen,
+    ids: MsgIdGenerator,
+    delivered: SeenSet,
     payload: PhantomData<fn() -> P>,
 }
 
 impl<P> EagerProbabilistic<P> {
-    /// A node that forwards to `fanout` others, and starts what it casts on so many `rounds`.
+    /// Creates a layer that forwards each message to `fanout` peers. Local broadcasts travel for `rounds` rounds.
     #[must_use]
     pub const fn new(fanout: u32, rounds: u32) -> Self {
         EagerProbabilistic {
             fanout,
             rounds,
-            ids: MsgIds::new(),
-            seen: Seen::new(),
+            ids: MsgIdGenerator::new(),
+            delivered: SeenSet::new(),
             payload: PhantomData,
         }
     }
@@ -60,21 +66,21 @@ impl<P> EagerProbabilistic<P> {
 
 impl<P: Payload> Protocol for EagerProbabilistic<P> {
     type Offers = Multicast<P, Probabilistic>;
-    type Needs = Link<Forwarded<P>, FairLoss>;
+    type Needs = Link<EagerGossipMessage<P>, FairLoss>;
     type Timer = Never;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Cast(payload)) => {
+            Event::Request(Broadcast(payload)) => {
                 let id = self.ids.next(fx.me());
-                self.hear(Data { id, payload }, self.rounds, fx);
+                self.deliver_and_gossip(Data { id, payload }, self.rounds, fx);
             }
             Event::Indication(Arrival { msg, .. }) => {
-                // Whoever sends more rounds than anybody starts with is not one of us.
-                let left = msg.rounds.saturating_sub(1).min(self.rounds);
-                self.hear(msg.data, left, fx);
+                // Cap the untrusted round count. No correct process exceeds the configured value.
+                let remaining = msg.rounds.saturating_sub(1).min(self.rounds);
+                self.deliver_and_gossip(msg.data, remaining, fx);
             }
             Event::Timer(never) => match never {},
         }
@@ -82,13 +88,13 @@ impl<P: Payload> Protocol for EagerProbabilistic<P> {
 }
 
 impl<P: Payload> EagerProbabilistic<P> {
-    /// Delivers what is new, and forwards it, new or not, while there are rounds left.
-    fn hear(&mut self, data: Data<P>, rounds: u32, fx: &mut impl Effects<Self>) {
-        if self.seen.insert(data.id) {
+    /// Delivers the message if it is new. Forwards it, even if it is a duplicate, while rounds remain.
+    fn deliver_and_gossip(&mut self, data: Data<P>, rounds: u32, fx: &mut impl Effects<Self>) {
+        if self.delivered.insert(data.id) {
             fx.indicate(data.deliver());
         }
         if rounds > 0 {
-            send_to_some(fx, self.fanout, &Forwarded { data, rounds });
+            send_to_random_peers(fx, self.fanout, &EagerGossipMessage { data, rounds });
         }
     }
 }
@@ -97,10 +103,10 @@ impl<P: Payload> EagerProbabilistic<P> {
 mod tests {
     use super::*;
     use crate::multicast::Deliver;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
-    fn copy(rounds: u32) -> Forwarded<u8> {
-        Forwarded {
+    fn message(rounds: u32) -> EagerGossipMessage<u8> {
+        EagerGossipMessage {
             data: Data {
                 id: MsgId {
                     origin: NodeId(1),
@@ -113,26 +119,30 @@ mod tests {
     }
 
     #[test]
-    fn forwards_duplicates_too_until_its_rounds_are_over() {
-        let mut rig = Rig::new(EagerProbabilistic::new(1, 3));
-        rig.choices(&[0, 1]).boot();
-        let mut on = |rounds| {
-            let msg = copy(rounds);
+    fn forwards_duplicates_while_rounds_remain() {
+        let mut harness = TestHarness::new(EagerProbabilistic::new(1, 3));
+        harness.choices(&[0, 1]).boot();
+        let mut receive = |rounds| {
+            let msg = message(rounds);
             let from = NodeId(1);
-            rig.indication(Arrival { from, msg }).effects()
+            harness.indication(Arrival { from, msg }).effects()
         };
         let sent = |to, rounds| {
             Effect::Request(Transmit {
                 to: Group::One(NodeId(to)),
-                msg: copy(rounds),
+                msg: message(rounds),
             })
         };
         let delivered = Effect::Indicate(Deliver {
             origin: NodeId(1),
             payload: 7,
         });
-        assert_eq!(on(3), [delivered, sent(1, 2)]);
-        assert_eq!(on(2), [sent(2, 1)], "a duplicate");
-        assert_eq!(on(1), []);
+        assert_eq!(receive(3), [delivered, sent(1, 2)]);
+        assert_eq!(
+            receive(2),
+            [sent(2, 1)],
+            "a duplicate is forwarded but not delivered"
+        );
+        assert_eq!(receive(1), []);
     }
 }

@@ -1,12 +1,18 @@
-//! Lazy probabilistic broadcast: sent to everybody once, unreliably; who sees a gap in a caster's numbers asks around for
-//! what is missing.
+//! Lazy Probabilistic Broadcast. The sender sends each message once, unreliably, to all processes. A process that
+//! detects a gap in the sequence numbers gossips a retransmission request.
 //!
-//! Source: Cachin, Guerraoui, Rodrigues, Alg. 3.10 and 3.11. Needs fair-loss links, offers probabilistic broadcast (PB1 to
-//! PB3), in the order of each caster's casts. Cost: n−1 messages a cast if nothing is lost, one step; for each copy that is
-//! lost up to k + k² + … + k^R requests for each later message that comes while the gap is open, and an answer for each
-//! that finds somebody who stored it. Model: loss and crashes take a share; a number that nobody can answer is given up after a while.
-//! A loss is noticed only by what comes after it: the last message of a caster is not asked for. Numbers begin anew with
-//! each life, so what a caster says after a recovery looks old to those who heard it before.
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.10 and 3.11. Uses fair-loss links. Implements probabilistic
+//! broadcast (PB1 to PB3) and delivers each sender's messages in FIFO order.
+//!
+//! Cost: n−1 messages per broadcast and one message delay without loss. While a message is missing, each later message
+//! from the same sender triggers up to k + k² + … + k^R requests for it. Every request that reaches a process that
+//! stored the message causes one retransmission.
+//!
+//! Model: loss and crashes reduce the fraction of processes reached. A message that cannot be recovered is skipped
+//! after a timeout.
+//!
+//! Limitations: only a later message reveals a loss, so a sender's last message is never requested. Sequence numbers
+//! start from 0 in each incarnation, so receivers treat the messages of a restarted sender as old.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -16,40 +22,40 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
 use super::data::Data;
-use super::targets::send_to_some;
-use crate::multicast::{Cast, Multicast, Probabilistic};
+use super::targets::send_to_random_peers;
+use crate::multicast::{Broadcast, Multicast, Probabilistic};
 
-/// So many messages are stored for those who ask, and so many of a caster wait for earlier ones.
+/// Maximum number of messages stored for retransmission. `PENDING_MAX` limits the out-of-order messages per sender.
 const STORED_MAX: usize = 256;
 const PENDING_MAX: usize = 64;
-/// A gap is not longer than this: what lies further back is given up at once.
+/// Maximum length of a gap. Older missing messages are skipped immediately.
 const GAP_MAX: u32 = 64;
 
-/// How a process asks around, and what it keeps for others.
+/// Settings for the recovery phase of lazy probabilistic broadcast.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct LazySettings {
-    /// How many others are asked at a time.
+    /// Number of peers to which a request is gossiped in each round (k).
     pub fanout: u32,
-    /// For how many rounds a request is passed on, at least 1.
+    /// Number of rounds for which a request is gossiped (R). At least 1.
     pub rounds: u32,
-    /// The probability with which a message is stored: 1 − α of the book.
-    pub store: Probability,
-    /// How long a gap stays open.
-    pub timeout: Span,
+    /// Probability of storing a message for retransmission (1 − α in the book).
+    pub store_probability: Probability,
+    /// Time to wait for missing messages before skipping them.
+    pub timeout: SimDuration,
 }
 
-/// What processes say to each other.
+/// A wire message of lazy probabilistic broadcast.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum LazyMessage<P> {
-    /// A message.
+    /// A broadcast message or its retransmission.
     Data(Data<P>),
-    /// Asks for one.
+    /// A retransmission request.
     Request {
-        /// Who wants it.
-        by: NodeId,
-        /// Which.
+        /// The process that is missing the message.
+        requester: NodeId,
+        /// ID of the missing message.
         id: MsgId,
-        /// For how many more rounds the request is passed on.
+        /// Number of remaining rounds for which the request is forwarded.
         rounds: u32,
     },
 }
@@ -58,14 +64,18 @@ impl<P: fmt::Display> fmt::Display for LazyMessage<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             LazyMessage::Data(data) => data.fmt(f),
-            LazyMessage::Request { by, id, rounds } => {
-                write!(f, "Request{{{id} by {by} for {rounds}}}")
+            LazyMessage::Request {
+                requester,
+                id,
+                rounds,
+            } => {
+                write!(f, "Request{{{id} by {requester} for {rounds}}}")
             }
         }
     }
 }
 
-/// The timer of a gap below a message.
+/// The timeout for the gap that precedes the message with this ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct GapTimer(pub MsgId);
 
@@ -75,35 +85,35 @@ impl fmt::Display for GapTimer {
     }
 }
 
-/// What has come from one caster.
+/// Delivery state for one sender.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Caster<P> {
+struct SenderState<P> {
     origin: NodeId,
-    /// The number that is delivered next.
+    /// Sequence number of the next message to deliver.
     next: u32,
-    /// Later ones, by number.
+    /// Out-of-order messages, sorted by sequence number.
     pending: Vec<(u32, P)>,
 }
 
-/// One node.
+/// The lazy probabilistic broadcast layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LazyProbabilistic<P> {
     settings: LazySettings,
-    ids: MsgIds,
-    /// By their origins.
-    casters: Vec<Caster<P>>,
-    /// The oldest first.
+    ids: MsgIdGenerator,
+    /// Per-sender state, sorted by origin.
+    senders: Vec<SenderState<P>>,
+    /// Messages stored for retransmission, oldest first.
     stored: VecDeque<Data<P>>,
 }
 
 impl<P> LazyProbabilistic<P> {
-    /// A node that has heard nothing.
+    /// Creates the layer with no stored or pending messages.
     #[must_use]
     pub const fn new(settings: LazySettings) -> Self {
         LazyProbabilistic {
             settings,
-            ids: MsgIds::new(),
-            casters: Vec::new(),
+            ids: MsgIdGenerator::new(),
+            senders: Vec::new(),
             stored: VecDeque::new(),
         }
     }
@@ -118,7 +128,7 @@ impl<P: Payload> Protocol for LazyProbabilistic<P> {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Cast(payload)) => {
+            Event::Request(Broadcast(payload)) => {
                 let id = self.ids.next(fx.me());
                 let data = Data { id, payload };
                 fx.send(Group::Others, LazyMessage::Data(data.clone()));
@@ -126,9 +136,13 @@ impl<P: Payload> Protocol for LazyProbabilistic<P> {
             }
             Event::Indication(Arrival { from, msg }) => match msg {
                 LazyMessage::Data(data) => self.on_data(from, data, fx),
-                LazyMessage::Request { by, id, rounds } => self.on_request(by, id, rounds, fx),
+                LazyMessage::Request {
+                    requester,
+                    id,
+                    rounds,
+                } => self.on_request(requester, id, rounds, fx),
             },
-            Event::Timer(GapTimer(id)) => self.give_up(id, fx),
+            Event::Timer(GapTimer(id)) => self.skip_gap(id, fx),
         }
     }
 }
@@ -136,118 +150,128 @@ impl<P: Payload> Protocol for LazyProbabilistic<P> {
 impl<P: Payload> LazyProbabilistic<P> {
     fn on_data(&mut self, from: NodeId, data: Data<P>, fx: &mut impl Effects<Self>) {
         let MsgId { origin, seq } = data.id;
-        // Nobody counts as far as the last number: there would be none after it.
+        // No correct sender reaches `u32::MAX`, and its successor would overflow.
         if seq == u32::MAX {
             return;
         }
-        // First what has waited too long, which makes room.
+        // First skip gaps that are more than `GAP_MAX` behind, which frees buffer space.
         self.deliver(origin, seq.saturating_sub(GAP_MAX), fx);
-        let caster = self.caster(origin);
-        let waits = |number: u32| {
-            caster
+        let sender = self.sender_state(origin);
+        let find_pending = |number: u32| {
+            sender
                 .pending
                 .binary_search_by_key(&number, |(seq, _)| *seq)
         };
-        let (Err(place), true) = (waits(seq), seq >= caster.next) else {
+        let (Err(index), true) = (find_pending(seq), seq >= sender.next) else {
             return;
         };
-        // What all others wait for finds room always.
-        if caster.pending.len() >= PENDING_MAX && seq != caster.next {
+        // The next expected message is accepted even if the buffer is full, because it unblocks the rest.
+        if sender.pending.len() >= PENDING_MAX && seq != sender.next {
             fx.mark("gossip_overburdened");
             return;
         }
-        caster.pending.insert(place, (seq, data.payload.clone()));
-        // What comes from the caster itself is kept for others now and then; what was asked for is not.
-        if from == origin && fx.chance("store", self.settings.store) {
+        sender.pending.insert(index, (seq, data.payload.clone()));
+        // Store only messages received directly from their origin, not retransmissions by peers.
+        if from == origin && fx.chance("store", self.settings.store_probability) {
             if self.stored.len() == STORED_MAX {
                 self.stored.pop_front();
             }
             self.stored.push_back(data);
         }
         self.deliver(origin, 0, fx);
-        self.ask_for_what_is_missing(MsgId { origin, seq }, fx);
+        self.request_missing(MsgId { origin, seq }, fx);
     }
 
-    fn ask_for_what_is_missing(&mut self, below: MsgId, fx: &mut impl Effects<Self>) {
+    fn request_missing(&mut self, received: MsgId, fx: &mut impl Effects<Self>) {
         let LazySettings {
             fanout,
             rounds,
             timeout,
             ..
         } = self.settings;
-        let MsgId { origin, seq } = below;
-        let caster = self.caster(origin);
-        if seq < caster.next {
+        let MsgId { origin, seq } = received;
+        let sender = self.sender_state(origin);
+        if seq < sender.next {
             return;
         }
-        let waits = |number: u32| {
-            caster
+        let find_pending = |number: u32| {
+            sender
                 .pending
                 .binary_search_by_key(&number, |(seq, _)| *seq)
         };
-        let missing: Vec<u32> = (caster.next..seq)
-            .filter(|number| waits(*number).is_err())
+        let missing: Vec<u32> = (sender.next..seq)
+            .filter(|number| find_pending(*number).is_err())
             .collect();
         for seq in missing {
             let request = LazyMessage::Request {
-                by: fx.me(),
+                requester: fx.me(),
                 id: MsgId { origin, seq },
                 rounds: rounds - 1,
             };
-            send_to_some(fx, fanout, &request);
+            send_to_random_peers(fx, fanout, &request);
         }
-        fx.arm(GapTimer(below), timeout);
+        fx.arm(GapTimer(received), timeout);
     }
 
-    fn on_request(&mut self, by: NodeId, id: MsgId, rounds: u32, fx: &mut impl Effects<Self>) {
+    fn on_request(
+        &mut self,
+        requester: NodeId,
+        id: MsgId,
+        rounds: u32,
+        fx: &mut impl Effects<Self>,
+    ) {
         if let Some(data) = self.stored.iter().find(|data| data.id == id) {
-            fx.send(by, LazyMessage::Data(data.clone()));
+            fx.send(requester, LazyMessage::Data(data.clone()));
         } else if rounds > 0 {
-            // Whoever asks for more rounds than anybody does is not one of us.
+            // Cap the untrusted round count. No correct process exceeds the configured value.
             let rounds = (rounds - 1).min(self.settings.rounds);
-            send_to_some(
+            send_to_random_peers(
                 fx,
                 self.settings.fanout,
-                &LazyMessage::Request { by, id, rounds },
+                &LazyMessage::Request {
+                    requester,
+                    id,
+                    rounds,
+                },
             );
         }
     }
 
-    /// Nobody has answered: what is missing below this message is not waited for any more.
-    fn give_up(&mut self, id: MsgId, fx: &mut impl Effects<Self>) {
-        if self.caster(id.origin).next < id.seq {
+    /// Handles a gap timeout by skipping the messages that are still missing before `id`.
+    fn skip_gap(&mut self, id: MsgId, fx: &mut impl Effects<Self>) {
+        if self.sender_state(id.origin).next < id.seq {
             fx.mark("gossip_gave_up");
             self.deliver(id.origin, id.seq, fx);
         }
     }
 
-    /// Delivers what is in order, and all that waits below `up_to` even if something is missing.
+    /// Delivers all pending messages up to `up_to`, skipping any gaps, and then all that follow in sequence.
     fn deliver(&mut self, origin: NodeId, up_to: u32, fx: &mut impl Effects<Self>) {
-        let caster = self.caster(origin);
-        while let Some((seq, _)) = caster.pending.first()
-            && (*seq == caster.next || *seq <= up_to)
+        let sender = self.sender_state(origin);
+        while let Some((seq, _)) = sender.pending.first()
+            && (*seq == sender.next || *seq <= up_to)
         {
-            let (seq, payload) = caster.pending.remove(0);
-            caster.next = seq + 1;
+            let (seq, payload) = sender.pending.remove(0);
+            sender.next = seq + 1;
             fx.indicate(crate::multicast::Deliver { origin, payload });
         }
-        caster.next = caster.next.max(up_to);
+        sender.next = sender.next.max(up_to);
     }
 
-    fn caster(&mut self, origin: NodeId) -> &mut Caster<P> {
-        let place = self
-            .casters
-            .binary_search_by_key(&origin, |caster| caster.origin);
-        let place = place.unwrap_or_else(|place| {
-            let caster = Caster {
+    fn sender_state(&mut self, origin: NodeId) -> &mut SenderState<P> {
+        let index = self
+            .senders
+            .binary_search_by_key(&origin, |sender| sender.origin);
+        let index = index.unwrap_or_else(|index| {
+            let sender = SenderState {
                 origin,
                 next: 0,
                 pending: Vec::new(),
             };
-            self.casters.insert(place, caster);
-            place
+            self.senders.insert(index, sender);
+            index
         });
-        &mut self.casters[place]
+        &mut self.senders[index]
     }
 }
 
@@ -255,9 +279,9 @@ impl<P: Payload> LazyProbabilistic<P> {
 mod tests {
     use super::*;
     use crate::multicast::Deliver;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
-    const TIMEOUT: Span = Span::from_millis(50);
+    const TIMEOUT: SimDuration = SimDuration::from_millis(50);
 
     fn id(seq: u32) -> MsgId {
         MsgId {
@@ -266,24 +290,24 @@ mod tests {
         }
     }
 
-    fn rig(store: Probability) -> Rig<LazyProbabilistic<u32>> {
-        let mut rig = Rig::new(LazyProbabilistic::new(LazySettings {
+    fn setup(store_probability: Probability) -> TestHarness<LazyProbabilistic<u32>> {
+        let mut harness = TestHarness::new(LazyProbabilistic::new(LazySettings {
             fanout: 1,
             rounds: 2,
-            store,
+            store_probability,
             timeout: TIMEOUT,
         }));
-        rig.boot();
-        rig
+        harness.boot();
+        harness
     }
 
     fn on(
-        rig: &mut Rig<LazyProbabilistic<u32>>,
+        harness: &mut TestHarness<LazyProbabilistic<u32>>,
         from: u32,
         msg: LazyMessage<u32>,
     ) -> Vec<Effect<LazyProbabilistic<u32>>> {
         let from = NodeId(from);
-        rig.indication(Arrival { from, msg }).effects()
+        harness.indication(Arrival { from, msg }).effects()
     }
 
     fn data(seq: u32) -> LazyMessage<u32> {
@@ -307,78 +331,86 @@ mod tests {
         })
     }
 
-    fn request(by: u32, seq: u32, rounds: u32) -> LazyMessage<u32> {
+    fn request(requester: u32, seq: u32, rounds: u32) -> LazyMessage<u32> {
         LazyMessage::Request {
-            by: NodeId(by),
+            requester: NodeId(requester),
             id: id(seq),
             rounds,
         }
     }
 
-    /// A gap is asked for; the answer closes it, and what waited is delivered in order.
+    /// A gap triggers a request. The retransmission fills the gap, and pending messages are delivered in order.
     #[test]
-    fn a_gap_is_asked_for_and_closed() {
-        let mut rig = rig(Probability::NEVER);
-        rig.choices(&[0, 1, 0]);
-        let asks = [
+    fn gap_is_requested_and_filled() {
+        let mut harness = setup(Probability::NEVER);
+        harness.choices(&[0, 1, 0]);
+        let expected = [
             sent(2, request(0, 0, 1)),
             Effect::Arm(GapTimer(id(1)), TIMEOUT),
         ];
-        assert_eq!(on(&mut rig, 1, data(1)), asks);
-        assert_eq!(on(&mut rig, 2, data(0)), [delivered(0), delivered(1)]);
-        assert_eq!(on(&mut rig, 2, data(0)), [], "no duplicates");
-        assert_eq!(rig.timer(GapTimer(id(1))).effects(), []);
-    }
-
-    #[test]
-    fn a_gap_that_nobody_closes_is_given_up() {
-        let mut rig = rig(Probability::NEVER);
-        rig.choices(&[0, 1]);
-        on(&mut rig, 1, data(1));
-        assert_eq!(rig.timer(GapTimer(id(1))).effects(), [delivered(1)]);
-        assert_eq!(on(&mut rig, 2, data(0)), [], "too late");
-    }
-
-    /// Whoever stored it answers; whoever did not passes the request on, while there are rounds left.
-    #[test]
-    fn requests_are_answered_or_passed_on() {
-        let mut rig = rig(Probability::ALWAYS);
-        rig.choices(&[1]);
-        on(&mut rig, 1, data(0));
-        assert_eq!(on(&mut rig, 2, request(2, 0, 1)), [sent(2, data(0))]);
-        rig.choices(&[0]);
+        assert_eq!(on(&mut harness, 1, data(1)), expected);
+        assert_eq!(on(&mut harness, 2, data(0)), [delivered(0), delivered(1)]);
         assert_eq!(
-            on(&mut rig, 2, request(2, 5, 1)),
+            on(&mut harness, 2, data(0)),
+            [],
+            "a duplicate is not delivered"
+        );
+        assert_eq!(harness.timer(GapTimer(id(1))).effects(), []);
+    }
+
+    #[test]
+    fn gap_is_skipped_after_timeout() {
+        let mut harness = setup(Probability::NEVER);
+        harness.choices(&[0, 1]);
+        on(&mut harness, 1, data(1));
+        assert_eq!(harness.timer(GapTimer(id(1))).effects(), [delivered(1)]);
+        assert_eq!(
+            on(&mut harness, 2, data(0)),
+            [],
+            "a skipped message is not delivered later"
+        );
+    }
+
+    /// A process that stored the message retransmits it. Other processes forward the request while rounds remain.
+    #[test]
+    fn requests_are_served_or_forwarded() {
+        let mut harness = setup(Probability::ALWAYS);
+        harness.choices(&[1]);
+        on(&mut harness, 1, data(0));
+        assert_eq!(on(&mut harness, 2, request(2, 0, 1)), [sent(2, data(0))]);
+        harness.choices(&[0]);
+        assert_eq!(
+            on(&mut harness, 2, request(2, 5, 1)),
             [sent(1, request(2, 5, 0))]
         );
-        assert_eq!(on(&mut rig, 2, request(2, 5, 0)), []);
+        assert_eq!(on(&mut harness, 2, request(2, 5, 0)), []);
     }
 
-    /// However many wait, what they wait for finds room; and what has waited too long makes room.
+    /// A full buffer still accepts the next expected message, and a message beyond the maximum gap flushes it.
     #[test]
-    fn as_many_as_may_wait_shut_nobody_out() {
-        let waiting = || {
-            let mut rig = rig(Probability::NEVER);
-            rig.choices(&[0; 256]);
+    fn full_buffer_does_not_block_delivery() {
+        let with_full_buffer = || {
+            let mut harness = setup(Probability::NEVER);
+            harness.choices(&[0; 256]);
             for seq in 1..=64 {
-                on(&mut rig, 1, data(seq));
+                on(&mut harness, 1, data(seq));
             }
-            rig
+            harness
         };
         let all = |first: u32, last: u32| (first..=last).map(delivered).collect::<Vec<_>>();
-        assert_eq!(on(&mut waiting(), 2, data(0)), all(0, 64));
-        assert_eq!(on(&mut waiting(), 1, data(65)), all(1, 65));
+        assert_eq!(on(&mut with_full_buffer(), 2, data(0)), all(0, 64));
+        assert_eq!(on(&mut with_full_buffer(), 1, data(65)), all(1, 65));
     }
 
-    /// Numbers come from the network, and no number may cost more than a little.
+    /// Sequence numbers are untrusted input, so the work per message must be bounded.
     #[test]
-    fn a_number_far_ahead_leaves_a_short_gap() {
-        let mut rig = rig(Probability::NEVER);
-        let mut answers = alloc::vec![0];
-        answers.extend([0; 64]);
-        rig.choices(&answers);
-        let effects = on(&mut rig, 1, data(1_000_000));
-        assert_eq!(effects.len(), 65, "64 requests and a timer");
-        assert_eq!(on(&mut rig, 1, data(u32::MAX)), []);
+    fn large_sequence_jump_causes_bounded_requests() {
+        let mut harness = setup(Probability::NEVER);
+        let mut choices = alloc::vec![0];
+        choices.extend([0; 64]);
+        harness.choices(&choices);
+        let effects = on(&mut harness, 1, data(1_000_000));
+        assert_eq!(effects.len(), 65, "expected 64 requests and a timer");
+        assert_eq!(on(&mut harness, 1, data(u32::MAX)), []);
     }
 }

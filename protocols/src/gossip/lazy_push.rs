@@ -1,11 +1,16 @@
-//! Lazy push: who hears an update tells a few others only its name, and gives it to those who ask.
+//! Lazy push gossip. A process that receives a new update announces its ID to a few random peers and sends the payload
+//! only on request.
 //!
-//! Sources: the IHAVE and IWANT of Leitão, Pereira, Rodrigues 2007 (Plumtree), as the gossip of Eugster et al. 2004. Needs
-//! fair-loss links, offers probabilistic broadcast (PB1 to PB3). Cost: one copy of the update for each process that is
-//! reached besides the caster, n−1 if all are; `fanout` names for each, and a request for each copy; three delays a hop
-//! where push gossip has one. Model: a request that stays without an answer goes to the next who offered.
-//! Not atomic, as push gossip is not. It keeps the last few updates only: who asks later asks in vain. Who recovers
-//! counts its casts anew: they are taken for those of before.
+//! Source: the IHAVE and IWANT exchange of Plumtree (Leitão, Pereira and Rodrigues 2007), applied to the gossip of
+//! Eugster et al. 2004. Uses fair-loss links. Implements probabilistic broadcast (PB1 to PB3).
+//!
+//! Cost: one request and one payload transfer per receiver reached (n−1 if all are reached), plus `fanout`
+//! announcements per process reached. Each hop takes three message delays, compared with one for push gossip.
+//!
+//! Model: links may lose messages. If a request times out, it is sent to the next peer that announced the update.
+//!
+//! Limitations: like push gossip, the broadcast is not atomic. Only recent updates are cached, so a late request gets
+//! no response. A restarted process reuses sequence numbers, so its new broadcasts are treated as duplicates.
 
 use alloc::collections::VecDeque;
 use alloc::vec;
@@ -16,24 +21,24 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
 use super::data::Data;
-use super::targets::send_to_some;
-use crate::multicast::{Cast, Multicast, Probabilistic};
-use crate::seen::Seen;
+use super::targets::send_to_random_peers;
+use crate::multicast::{Broadcast, Multicast, Probabilistic};
+use crate::seen::SeenSet;
 
-/// So many updates are kept for those who ask.
-const KEPT_MAX: usize = 64;
-/// So many are asked for at once, and so many who offered one are remembered.
-const ASKED_MAX: usize = 64;
-const OFFERS_MAX: usize = 8;
+/// Maximum number of updates cached to serve requests.
+const CACHE_MAX: usize = 64;
+/// Maximum number of outstanding requests. `ANNOUNCERS_MAX` limits the fallback peers per request.
+const REQUESTS_MAX: usize = 64;
+const ANNOUNCERS_MAX: usize = 8;
 
-/// What processes say to each other.
+/// A wire message of lazy push gossip.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum LazyPushMessage<P> {
-    /// Offers an update.
+    /// An announcement that the sender has this update.
     IHave(MsgId),
-    /// Asks for it.
+    /// A request for an announced update.
     IWant(MsgId),
-    /// The update.
+    /// The requested update.
     Data(Data<P>),
 }
 
@@ -47,7 +52,7 @@ impl<P: fmt::Display> fmt::Display for LazyPushMessage<P> {
     }
 }
 
-/// The timer of a request that waits for its answer.
+/// The timeout for an outstanding `IWant` request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RequestTimer(pub MsgId);
 
@@ -57,37 +62,38 @@ impl fmt::Display for RequestTimer {
     }
 }
 
-/// An update that was asked for.
+/// An update that has been requested but not yet received.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Asked {
+struct PendingRequest {
     id: MsgId,
-    /// Who offered it too, and has not been asked.
-    offers: Vec<NodeId>,
+    /// Other peers that announced the update and have not been asked yet.
+    announcers: Vec<NodeId>,
 }
 
-/// One node.
+/// The lazy push gossip layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LazyPush<P> {
     fanout: u32,
-    timeout: Span,
-    ids: MsgIds,
-    seen: Seen,
-    /// The last updates, the oldest first.
-    kept: VecDeque<Data<P>>,
-    asked: Vec<Asked>,
+    timeout: SimDuration,
+    ids: MsgIdGenerator,
+    seen: SeenSet,
+    /// Recent updates, oldest first.
+    cache: VecDeque<Data<P>>,
+    requests: Vec<PendingRequest>,
 }
 
 impl<P> LazyPush<P> {
-    /// A node that offers to `fanout` others, and asks the next after `timeout`.
+    /// Creates a layer that announces updates to `fanout` peers and retries a request with another peer after
+    /// `timeout`.
     #[must_use]
-    pub const fn new(fanout: u32, timeout: Span) -> Self {
+    pub const fn new(fanout: u32, timeout: SimDuration) -> Self {
         LazyPush {
             fanout,
             timeout,
-            ids: MsgIds::new(),
-            seen: Seen::new(),
-            kept: VecDeque::new(),
-            asked: Vec::new(),
+            ids: MsgIdGenerator::new(),
+            seen: SeenSet::new(),
+            cache: VecDeque::new(),
+            requests: Vec::new(),
         }
     }
 }
@@ -101,81 +107,87 @@ impl<P: Payload> Protocol for LazyPush<P> {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Cast(payload)) => {
+            Event::Request(Broadcast(payload)) => {
                 let id = self.ids.next(fx.me());
-                self.hear(Data { id, payload }, fx);
+                self.on_update(Data { id, payload }, fx);
             }
             Event::Indication(Arrival { from, msg }) => match msg {
-                LazyPushMessage::IHave(id) => self.on_offer(from, id, fx),
-                LazyPushMessage::IWant(id) => self.on_request(from, id, fx),
-                LazyPushMessage::Data(data) => self.hear(data, fx),
+                LazyPushMessage::IHave(id) => self.on_ihave(from, id, fx),
+                LazyPushMessage::IWant(id) => self.on_iwant(from, id, fx),
+                LazyPushMessage::Data(data) => self.on_update(data, fx),
             },
-            Event::Timer(RequestTimer(id)) => self.ask_next(id, fx),
+            Event::Timer(RequestTimer(id)) => self.on_request_timeout(id, fx),
         }
     }
 }
 
 impl<P: Payload> LazyPush<P> {
-    fn hear(&mut self, data: Data<P>, fx: &mut impl Effects<Self>) {
+    fn on_update(&mut self, data: Data<P>, fx: &mut impl Effects<Self>) {
         let id = data.id;
         if !self.seen.insert(id) {
             return;
         }
-        if let Some(place) = self.place(id) {
-            self.asked.remove(place);
+        if let Some(index) = self.find_request(id) {
+            self.requests.remove(index);
             fx.disarm(RequestTimer(id));
         }
         fx.indicate(data.deliver());
-        if self.kept.len() == KEPT_MAX {
-            self.kept.pop_front();
+        if self.cache.len() == CACHE_MAX {
+            self.cache.pop_front();
         }
-        self.kept.push_back(data);
-        send_to_some(fx, self.fanout, &LazyPushMessage::IHave(id));
+        self.cache.push_back(data);
+        send_to_random_peers(fx, self.fanout, &LazyPushMessage::IHave(id));
     }
 
-    fn on_offer(&mut self, from: NodeId, id: MsgId, fx: &mut impl Effects<Self>) {
+    fn on_ihave(&mut self, from: NodeId, id: MsgId, fx: &mut impl Effects<Self>) {
         if self.seen.contains(id) {
             return;
         }
-        match self.place(id) {
-            Some(place) => {
-                let offers = &mut self.asked[place].offers;
-                if offers.len() < OFFERS_MAX && !offers.contains(&from) {
-                    offers.push(from);
+        match self.find_request(id) {
+            Some(index) => {
+                let announcers = &mut self.requests[index].announcers;
+                if announcers.len() < ANNOUNCERS_MAX && !announcers.contains(&from) {
+                    announcers.push(from);
                 }
             }
-            None if self.asked.len() < ASKED_MAX => {
-                self.asked.push(Asked { id, offers: vec![] });
-                self.ask(from, id, fx);
+            None if self.requests.len() < REQUESTS_MAX => {
+                self.requests.push(PendingRequest {
+                    id,
+                    announcers: vec![],
+                });
+                self.send_iwant(from, id, fx);
             }
             None => fx.mark("gossip_overburdened"),
         }
     }
 
-    fn on_request(&mut self, from: NodeId, id: MsgId, fx: &mut impl Effects<Self>) {
-        if let Some(data) = self.kept.iter().find(|data| data.id == id) {
+    fn on_iwant(&mut self, from: NodeId, id: MsgId, fx: &mut impl Effects<Self>) {
+        if let Some(data) = self.cache.iter().find(|data| data.id == id) {
             fx.send(from, LazyPushMessage::Data(data.clone()));
         }
     }
 
-    fn ask(&self, whom: NodeId, id: MsgId, fx: &mut impl Effects<Self>) {
-        fx.send(whom, LazyPushMessage::IWant(id));
+    fn send_iwant(&self, peer: NodeId, id: MsgId, fx: &mut impl Effects<Self>) {
+        fx.send(peer, LazyPushMessage::IWant(id));
         fx.arm(RequestTimer(id), self.timeout);
     }
 
-    /// No answer came: the next who offered it is asked. If there is none, another offer may still come.
-    fn ask_next(&mut self, id: MsgId, fx: &mut impl Effects<Self>) {
-        let Some(place) = self.place(id) else { return };
-        if self.asked[place].offers.is_empty() {
-            self.asked.remove(place);
+    /// Handles a request timeout by asking the next peer that announced the update. If no peer remains, drops the
+    /// request. A later announcement starts a new one.
+    fn on_request_timeout(&mut self, id: MsgId, fx: &mut impl Effects<Self>) {
+        let Some(index) = self.find_request(id) else {
+            return;
+        };
+        if self.requests[index].announcers.is_empty() {
+            self.requests.remove(index);
         } else {
-            let whom = self.asked[place].offers.remove(0);
-            self.ask(whom, id, fx);
+            let peer = self.requests[index].announcers.remove(0);
+            self.send_iwant(peer, id, fx);
         }
     }
 
-    fn place(&self, id: MsgId) -> Option<usize> {
-        self.asked.iter().position(|asked| asked.id == id)
+    fn find_request(&self, id: MsgId) -> Option<usize> {
+        self.requests.iter().position(|request| request.id == id)
     }
 }
 
@@ -183,27 +195,27 @@ impl<P: Payload> LazyPush<P> {
 mod tests {
     use super::*;
     use crate::multicast::Deliver;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
-    const TIMEOUT: Span = Span::from_millis(50);
+    const TIMEOUT: SimDuration = SimDuration::from_millis(50);
     const ID: MsgId = MsgId {
         origin: NodeId(1),
         seq: 0,
     };
 
-    fn rig() -> Rig<LazyPush<u8>> {
-        let mut rig = Rig::new(LazyPush::new(1, TIMEOUT));
-        rig.boot();
-        rig
+    fn setup() -> TestHarness<LazyPush<u8>> {
+        let mut harness = TestHarness::new(LazyPush::new(1, TIMEOUT));
+        harness.boot();
+        harness
     }
 
     fn on(
-        rig: &mut Rig<LazyPush<u8>>,
+        harness: &mut TestHarness<LazyPush<u8>>,
         from: u32,
         msg: LazyPushMessage<u8>,
     ) -> Vec<Effect<LazyPush<u8>>> {
         let from = NodeId(from);
-        rig.indication(Arrival { from, msg }).effects()
+        harness.indication(Arrival { from, msg }).effects()
     }
 
     fn sent(to: u32, msg: LazyPushMessage<u8>) -> Effect<LazyPush<u8>> {
@@ -218,45 +230,52 @@ mod tests {
     }
 
     #[test]
-    fn asks_for_what_is_offered_and_offers_what_it_has() {
-        let mut rig = rig();
-        let asks = [
+    fn requests_announced_update_and_announces_it() {
+        let mut harness = setup();
+        let on_announcement = [
             sent(2, LazyPushMessage::IWant(ID)),
             Effect::Arm(RequestTimer(ID), TIMEOUT),
         ];
-        assert_eq!(on(&mut rig, 2, LazyPushMessage::IHave(ID)), asks);
         assert_eq!(
-            on(&mut rig, 1, LazyPushMessage::IHave(ID)),
-            [],
-            "one copy is enough"
+            on(&mut harness, 2, LazyPushMessage::IHave(ID)),
+            on_announcement
         );
-        rig.choices(&[0]);
+        assert_eq!(
+            on(&mut harness, 1, LazyPushMessage::IHave(ID)),
+            [],
+            "only one request is outstanding per update"
+        );
+        harness.choices(&[0]);
         let delivered = Effect::Indicate(Deliver {
             origin: NodeId(1),
             payload: 7,
         });
-        let hears = [
+        let on_payload = [
             Effect::Disarm(RequestTimer(ID)),
             delivered,
             sent(1, LazyPushMessage::IHave(ID)),
         ];
-        assert_eq!(on(&mut rig, 2, update()), hears);
-        assert_eq!(on(&mut rig, 1, LazyPushMessage::IHave(ID)), []);
+        assert_eq!(on(&mut harness, 2, update()), on_payload);
+        assert_eq!(on(&mut harness, 1, LazyPushMessage::IHave(ID)), []);
         assert_eq!(
-            on(&mut rig, 1, LazyPushMessage::IWant(ID)),
+            on(&mut harness, 1, LazyPushMessage::IWant(ID)),
             [sent(1, update())]
         );
     }
 
     #[test]
-    fn the_next_who_offered_is_asked() {
-        let mut rig = rig();
-        on(&mut rig, 2, LazyPushMessage::IHave(ID));
-        on(&mut rig, 1, LazyPushMessage::IHave(ID));
-        let next = rig.timer(RequestTimer(ID)).effects();
+    fn retries_with_next_announcer() {
+        let mut harness = setup();
+        on(&mut harness, 2, LazyPushMessage::IHave(ID));
+        on(&mut harness, 1, LazyPushMessage::IHave(ID));
+        let next = harness.timer(RequestTimer(ID)).effects();
         assert_eq!(next[0], sent(1, LazyPushMessage::IWant(ID)));
-        assert_eq!(rig.timer(RequestTimer(ID)).effects(), [], "nobody is left");
-        let again = on(&mut rig, 2, LazyPushMessage::IHave(ID));
+        assert_eq!(
+            harness.timer(RequestTimer(ID)).effects(),
+            [],
+            "no announcer remains"
+        );
+        let again = on(&mut harness, 2, LazyPushMessage::IHave(ID));
         assert_eq!(again[0], sent(2, LazyPushMessage::IWant(ID)));
     }
 }

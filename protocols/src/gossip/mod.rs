@@ -1,6 +1,8 @@
-//! Gossip: epidemic multicast (Demers et al. 1987; CGR ch. 3.8), and what epidemics are good for besides.
+//! Gossip protocols: epidemic broadcast (Demers et al. 1987; Cachin, Guerraoui and Rodrigues, §3.8) and SWIM group
+//! membership.
 //!
-//! All of it stands on fair-loss links and offers the probabilistic broadcast of CGR module 3.7.
+//! All protocols use fair-loss links. The broadcast protocols implement probabilistic broadcast (Module 3.7 in Cachin,
+//! Guerraoui and Rodrigues).
 
 mod anti_entropy;
 mod data;
@@ -14,25 +16,25 @@ mod rumor;
 pub mod swim;
 mod targets;
 
-pub use anti_entropy::{AntiEntropy, AntiEntropyMessage, AntiEntropySettings, Exchange};
+pub use anti_entropy::{AntiEntropy, AntiEntropyMessage, AntiEntropySettings, ExchangeMode};
 pub use data::Data;
-pub use eager::{EagerProbabilistic, Forwarded};
+pub use eager::{EagerGossipMessage, EagerProbabilistic};
 pub use fanout::Fanout;
 pub use lazy::{GapTimer, LazyMessage, LazyProbabilistic, LazySettings};
 pub use lazy_push::{LazyPush, LazyPushMessage, RequestTimer};
 pub use push::Push;
-pub use rounds::{Contact, Decisions, RoundTimer, Rounds};
-pub use rumor::{Interest, Judging, RumorMessage, RumorMongering, RumorSettings};
-pub(crate) use targets::send_to_some;
+pub use rounds::{ContactMode, RoundModel, RoundTimer, Rounds};
+pub use rumor::{FeedbackMode, LossOfInterest, RumorMessage, RumorMongering, RumorSettings};
+pub(crate) use targets::send_to_random_peers;
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use sim_core::kernel::text::Text;
 
-    /// A million of them fit into little memory: beside each the engine keeps about fifty bytes.
+    /// Per-node state must be small enough to simulate a million nodes. The engine adds about 50 bytes per node.
     #[test]
-    fn an_idle_node_is_small() {
+    fn idle_node_state_is_small() {
         assert!(size_of::<Push<Text>>() <= 48, "{}", size_of::<Push<Text>>());
         assert!(
             size_of::<RumorMongering<Text>>() <= 88,

@@ -1,11 +1,16 @@
-//! Push gossip, infect and die: who hears an update for the first time tells a few others, once.
+//! Push gossip in the infect-and-die model. A process that receives a new update forwards it once to a few random
+//! peers.
 //!
-//! Sources: Eugster, Guerraoui, Kermarrec, Massoulié 2004; Kermarrec, Massoulié, Ganesh 2003 for the threshold. Needs
-//! fair-loss links, offers probabilistic broadcast (PB1 to PB3). Cost: `fanout` messages for each process that is reached,
-//! the caster too; about log n steps to the base of the fanout. Model: crashes and losses cost a share of the fanout.
-//! Not atomic: with a fixed fanout f a share s of all processes is left out, s = e^(-f(1-s)), about 6 % for 3; everybody
-//! is reached only if the fanout is well above ln n. Who recovers has forgotten what it heard,
-//! and counts its casts anew: they are taken for those of before.
+//! Source: Eugster, Guerraoui, Kermarrec and Massoulié 2004. The fanout threshold is from Kermarrec, Massoulié and
+//! Ganesh 2003. Uses fair-loss links. Implements probabilistic broadcast (PB1 to PB3).
+//!
+//! Cost: `fanout` messages per process reached, including the sender, and about log n / log `fanout` message delays.
+//!
+//! Model: crashes and loss reduce the effective fanout.
+//!
+//! Limitations: the broadcast is not atomic. With a fixed fanout f, it misses a fraction s of the processes, where s =
+//! e^(-f(1-s)), or about 6% for f = 3. It reaches all processes only if the fanout is well above ln n. A restarted
+//! process forgets its delivered messages and reuses sequence numbers, so its new broadcasts are treated as duplicates.
 
 use core::marker::PhantomData;
 
@@ -13,27 +18,27 @@ use sim_core::kernel::prelude::*;
 
 use super::data::Data;
 use super::fanout::Fanout;
-use super::targets::send_to_some;
-use crate::multicast::{Cast, Multicast, Probabilistic};
-use crate::seen::Seen;
+use super::targets::send_to_random_peers;
+use crate::multicast::{Broadcast, Multicast, Probabilistic};
+use crate::seen::SeenSet;
 
-/// One node.
+/// The push gossip layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Push<P> {
     fanout: Fanout,
-    ids: MsgIds,
-    seen: Seen,
+    ids: MsgIdGenerator,
+    seen: SeenSet,
     payload: PhantomData<fn() -> P>,
 }
 
 impl<P> Push<P> {
-    /// A node that has heard nothing.
+    /// Creates the layer with the given fanout.
     #[must_use]
     pub const fn new(fanout: Fanout) -> Self {
         Push {
             fanout,
-            ids: MsgIds::new(),
-            seen: Seen::new(),
+            ids: MsgIdGenerator::new(),
+            seen: SeenSet::new(),
             payload: PhantomData,
         }
     }
@@ -48,24 +53,24 @@ impl<P: Payload> Protocol for Push<P> {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Cast(payload)) => {
+            Event::Request(Broadcast(payload)) => {
                 let id = self.ids.next(fx.me());
-                self.hear(Data { id, payload }, fx);
+                self.on_update(Data { id, payload }, fx);
             }
-            Event::Indication(Arrival { msg, .. }) => self.hear(msg, fx),
+            Event::Indication(Arrival { msg, .. }) => self.on_update(msg, fx),
             Event::Timer(never) => match never {},
         }
     }
 }
 
 impl<P: Payload> Push<P> {
-    fn hear(&mut self, data: Data<P>, fx: &mut impl Effects<Self>) {
+    fn on_update(&mut self, data: Data<P>, fx: &mut impl Effects<Self>) {
         if !self.seen.insert(data.id) {
             return;
         }
         fx.indicate(data.deliver());
-        let fanout = self.fanout.draw(fx);
-        send_to_some(fx, fanout, &data);
+        let fanout = self.fanout.sample(fx);
+        send_to_random_peers(fx, fanout, &data);
     }
 }
 
@@ -73,7 +78,7 @@ impl<P: Payload> Push<P> {
 mod tests {
     use super::*;
     use crate::multicast::Deliver;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
     fn data(origin: u32) -> Data<u8> {
         Data {
@@ -92,11 +97,11 @@ mod tests {
         })
     }
 
-    /// Infect and die: a second copy must cause nothing.
+    /// Infect and die: a duplicate has no effect.
     #[test]
     fn delivers_and_forwards_once() {
-        let mut rig = Rig::new(Push::new(Fanout::Fixed(2)));
-        rig.as_node(NodeId(0), 10).choices(&[3, 0]);
+        let mut harness = TestHarness::new(Push::new(Fanout::Fixed(2)));
+        harness.as_node(NodeId(0), 10).choices(&[3, 0]);
         let arrival = |from| Arrival {
             from: NodeId(from),
             msg: data(1),
@@ -105,20 +110,20 @@ mod tests {
             origin: NodeId(1),
             payload: 7,
         });
-        let first = rig.boot().indication(arrival(1)).effects();
+        let first = harness.boot().indication(arrival(1)).effects();
         assert_eq!(first, [delivered, sent(4, data(1)), sent(1, data(1))]);
-        assert_eq!(rig.indication(arrival(2)).effects(), []);
+        assert_eq!(harness.indication(arrival(2)).effects(), []);
     }
 
     #[test]
-    fn the_caster_delivers_at_once() {
-        let mut rig = Rig::new(Push::new(Fanout::Fixed(1)));
-        rig.choices(&[1]);
+    fn sender_delivers_immediately() {
+        let mut harness = TestHarness::new(Push::new(Fanout::Fixed(1)));
+        harness.choices(&[1]);
         let delivered = Effect::Indicate(Deliver {
             origin: NodeId(0),
             payload: 7,
         });
-        let effects = rig.boot().request(Cast(7)).effects();
+        let effects = harness.boot().request(Broadcast(7)).effects();
         assert_eq!(effects, [delivered, sent(2, data(0))]);
     }
 }

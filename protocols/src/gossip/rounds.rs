@@ -1,15 +1,17 @@
-//! Rounds: every process acts once a period, all at the same time or each at times of its own, and only while it has
-//! something to do.
+//! Round scheduling for gossip protocols. Each active process initiates one contact per period, either in synchronous
+//! rounds or independently of the others.
 //!
-//! Source: the synchronous cycles of Demers et al. 1987, in which contacts are made at the start of a cycle and decisions
-//! rest on the state at its start. A round begins at every multiple of the period of a process's own monotonic clock, so
-//! that true clocks agree on it without a word. What is asked and answered in a round has to arrive in it: with a delay
-//! below half a period for a question and its answer, below a third where the answer is answered again. A process without
-//! anything to do has no timer armed.
+//! Synchronous rounds are the cycles of Demers et al. 1987: contacts are made at the start of a cycle, and decisions
+//! use the state at that time. A round starts at every multiple of the period on the local monotonic clock, so
+//! processes with accurate clocks agree on rounds without communicating.
 //!
-//! In the asynchronous model (Boyd, Ghosh, Prabhakar, Shah 2006) there is no common beat: the contacts of a process are a
-//! Poisson process of its own, one a period on average. A pause has no memory, so that whoever has slept and wakes goes on
-//! as if it had been awake all the time. A round of a process is then what lies between two of its contacts.
+//! An exchange must complete within its round. Message delays must therefore be below half a period for a two-message
+//! exchange, and below a third for a three-message exchange. An idle process has no timer armed.
+//!
+//! The asynchronous model (Boyd, Ghosh, Prabhakar and Shah 2006) has no shared rounds. The contacts of each process
+//! form an independent Poisson process with a rate of one per period. The intervals are memoryless, so a process that
+//! was idle resumes with the same statistics as one that stayed active. In this model, a round is the interval between
+//! two contacts of a process.
 
 use core::fmt;
 
@@ -17,47 +19,46 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;
 
-/// On what decisions in a round rest.
+/// The timing model, which determines when contacts occur and which state they use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Decisions {
-    /// On the state when the round began: what is learnt in it counts as known from the next one. All contacts are made at
-    /// once.
+pub enum RoundModel {
+    /// All contacts occur at the start of a round and use the state at that time. An update received during a round
+    /// becomes visible in the next round.
     Snapshot,
-    /// On the state at the moment of the contact. The contacts of a round are made one after the other, at random moments
-    /// of its first half.
+    /// Contacts occur at random times in the first half of a round and use the current state.
     Immediate,
-    /// On the state at the moment of the contact, and no two processes go by the same rounds: the time from one contact of
-    /// a process to its next is exponentially distributed, with the period as its mean.
+    /// Processes do not share rounds, and contacts use the current state. The interval between two contacts of a
+    /// process is exponentially distributed with a mean of one period.
     Asynchronous,
 }
 
-/// Who tells whom in a contact.
+/// The direction in which updates flow during a contact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Contact {
-    /// Whoever makes it.
+pub enum ContactMode {
+    /// The initiator sends updates to the peer.
     Push,
-    /// Whoever is asked.
+    /// The initiator requests updates from the peer.
     Pull,
-    /// Both.
+    /// Updates flow in both directions.
     PushPull,
 }
 
-impl Contact {
+impl ContactMode {
     pub(super) const fn pushes(self) -> bool {
-        matches!(self, Contact::Push | Contact::PushPull)
+        matches!(self, ContactMode::Push | ContactMode::PushPull)
     }
 
     pub(super) const fn pulls(self) -> bool {
-        matches!(self, Contact::Pull | Contact::PushPull)
+        matches!(self, ContactMode::Pull | ContactMode::PushPull)
     }
 }
 
-/// The timers of a process that goes by rounds.
+/// Timers of a round-based gossip protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum RoundTimer {
-    /// A round begins.
+    /// The start of a round.
     Round,
-    /// It is time for this round's contact.
+    /// The time of this round's contact.
     Contact,
 }
 
@@ -70,104 +71,113 @@ impl fmt::Display for RoundTimer {
     }
 }
 
-/// The rounds of one process.
+/// The round scheduler of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Rounds {
-    period: Span,
-    decisions: Decisions,
-    awake: bool,
-    /// How many rounds of its own have begun; they are counted only where there are no common ones.
-    own: u32,
+    period: SimDuration,
+    model: RoundModel,
+    timer_armed: bool,
+    /// Number of local rounds started. Used only in the asynchronous model.
+    local_round: u32,
 }
 
-/// In so many steps the first half of a round is divided, for contacts at random moments.
-const MOMENTS: u32 = 1 << 31;
+/// Number of possible random contact times in the first half of a round.
+const CONTACT_SLOTS: u32 = 1 << 31;
 
 impl Rounds {
-    /// Rounds of this length.
+    /// Creates a scheduler with rounds of length `period`.
     ///
     /// # Panics
-    /// If they have none.
+    /// Panics if `period` is zero.
     #[must_use]
-    pub fn every(period: Span, decisions: Decisions) -> Self {
-        assert!(period > Span::ZERO, "a round takes some time");
+    pub fn every(period: SimDuration, model: RoundModel) -> Self {
+        assert!(
+            period > SimDuration::ZERO,
+            "the round period must be positive"
+        );
         Rounds {
             period,
-            decisions,
-            awake: false,
-            own: 0,
+            model,
+            timer_armed: false,
+            local_round: 0,
         }
     }
 
-    /// The round that is going on.
+    /// Returns the current round number.
     pub(super) fn current<P: Protocol>(&self, fx: &mut impl Effects<P>) -> u64 {
-        match self.decisions {
-            Decisions::Asynchronous => u64::from(self.own),
-            Decisions::Snapshot | Decisions::Immediate => self.place(fx).0,
+        match self.model {
+            RoundModel::Asynchronous => u64::from(self.local_round),
+            RoundModel::Snapshot | RoundModel::Immediate => self.round_and_offset(fx).0,
         }
     }
 
-    /// What had been learnt in round `since` is known in round `now`.
-    pub(super) fn knows(&self, since: u64, now: u64) -> bool {
-        since < now || self.decisions != Decisions::Snapshot
+    /// Returns whether an update received in round `received_round` is visible in round `now`.
+    pub(super) fn is_visible(&self, received_round: u64, now: u64) -> bool {
+        received_round < now || self.model != RoundModel::Snapshot
     }
 
-    /// What had been learnt in round `since` may be told in round `now` as a rumour, which is judged by whole rounds.
-    pub(super) fn tells(&self, since: u64, now: u64) -> bool {
-        since < now || self.decisions == Decisions::Asynchronous
+    /// Returns whether a rumor received in round `received_round` may be spread in round `now`. With synchronous
+    /// rounds, spreading starts in the next round, because loss of interest is evaluated over whole rounds.
+    pub(super) fn may_spread(&self, received_round: u64, now: u64) -> bool {
+        received_round < now || self.model == RoundModel::Asynchronous
     }
 
-    /// There is something to do from the next round on.
-    pub(super) fn wake<P: Protocol<Timer = RoundTimer>>(&mut self, fx: &mut impl Effects<P>) {
-        if !self.awake {
-            self.awake = true;
-            let pause = match self.decisions {
-                Decisions::Asynchronous => self.pause(fx),
-                Decisions::Snapshot | Decisions::Immediate => {
-                    let (_, passed) = self.place(fx);
-                    Span::from_nanos(self.period.as_nanos() - passed)
+    /// Arms the timer for the next round, unless it is already armed.
+    pub(super) fn schedule_next<P: Protocol<Timer = RoundTimer>>(
+        &mut self,
+        fx: &mut impl Effects<P>,
+    ) {
+        if !self.timer_armed {
+            self.timer_armed = true;
+            let delay = match self.model {
+                RoundModel::Asynchronous => self.sample_interval(fx),
+                RoundModel::Snapshot | RoundModel::Immediate => {
+                    let (_, elapsed) = self.round_and_offset(fx);
+                    SimDuration::from_nanos(self.period.as_nanos() - elapsed)
                 }
             };
-            fx.arm(RoundTimer::Round, pause);
+            fx.arm(RoundTimer::Round, delay);
         }
     }
 
-    /// A round has begun.
-    pub(super) fn begun(&mut self) {
-        self.awake = false;
-        if self.decisions == Decisions::Asynchronous {
-            self.own = self.own.saturating_add(1);
+    /// Records that the round timer has fired.
+    pub(super) fn start_round(&mut self) {
+        self.timer_armed = false;
+        if self.model == RoundModel::Asynchronous {
+            self.local_round = self.local_round.saturating_add(1);
         }
     }
 
-    /// True if the contact of this round is to be made now, at its start; else its timer has been armed.
-    pub(super) fn contact_now<P: Protocol<Timer = RoundTimer>>(
+    /// Returns `true` if this round's contact should be made now. Otherwise arms the contact timer and returns `false`.
+    pub(super) fn schedule_contact<P: Protocol<Timer = RoundTimer>>(
         &self,
         fx: &mut impl Effects<P>,
     ) -> bool {
-        if self.decisions != Decisions::Immediate {
+        if self.model != RoundModel::Immediate {
             return true;
         }
-        let moment = u128::from(fx.pick("moment", MOMENTS));
+        let slot = u128::from(fx.pick("moment", CONTACT_SLOTS));
         let half = u128::from(self.period.as_nanos() / 2);
-        let after = u64::try_from(half * moment / u128::from(MOMENTS)).unwrap_or(0);
-        fx.arm(RoundTimer::Contact, Span::from_nanos(after));
+        let after = u64::try_from(half * slot / u128::from(CONTACT_SLOTS)).unwrap_or(0);
+        fx.arm(RoundTimer::Contact, SimDuration::from_nanos(after));
         false
     }
 
-    /// The time to the next contact, where each process makes its own at random.
-    fn pause<P: Protocol>(&self, fx: &mut impl Effects<P>) -> Span {
-        let law = Delay::Exponential {
+    /// Samples the interval until the next contact in the asynchronous model.
+    fn sample_interval<P: Protocol>(&self, fx: &mut impl Effects<P>) -> SimDuration {
+        let distribution = Delay::Exponential {
             mean: self.period,
-            min: Span::ZERO,
+            min: SimDuration::ZERO,
             max: None,
         };
-        let law = law.sampler().expect("a round takes some time");
-        fx.draw("pause", &law)
+        let distribution = distribution
+            .sampler()
+            .expect("the round period is positive");
+        fx.draw("pause", &distribution)
     }
 
-    /// The number of the common round, and how much of it has passed, in nanoseconds.
-    fn place<P: Protocol>(&self, fx: &mut impl Effects<P>) -> (u64, u64) {
+    /// Returns the synchronous round number and the time elapsed in that round, in nanoseconds.
+    fn round_and_offset<P: Protocol>(&self, fx: &mut impl Effects<P>) -> (u64, u64) {
         let clock = u64::try_from(fx.monotonic().as_nanos()).unwrap_or(0);
         let period = self.period.as_nanos();
         (clock / period, clock % period)

@@ -1,15 +1,26 @@
-//! Rumour mongering, a complex epidemic: a rumour is hot until too many had heard it already, and then it is told no more.
+//! Rumor mongering, a complex epidemic. A process spreads a hot rumor until it has made too many unnecessary contacts,
+//! and then loses interest.
 //!
-//! Source: Demers et al. 1987, 1.4. Needs fair-loss links, offers probabilistic broadcast (PB1 to PB3). Cost: one contact
-//! a round for each process that has a hot rumour (for every process, if it pulls); a rumour costs about m n copies, where
-//! somebody is left out with probability e^(-m): the more is told, the fewer are missed. Model: rounds on true clocks,
-//! delays below a third of a round; crashes and losses do no more than leave more out.
-//! Not atomic: with any finite k some processes never hear. Who recovers has forgotten what it heard.
+//! Source: Demers et al. 1987, §1.4. Uses fair-loss links. Implements probabilistic broadcast (PB1 to PB3).
 //!
-//! A rumour is judged once a round, by the contacts of that round. With feedback a contact is *useless* if the other knew
-//! the rumour; a round counts against it if there were useless contacts and no useful one. Without (blind) every round
-//! with a contact counts. What counts either makes it cold with probability 1/k, or adds to a counter that makes it cold
-//! at k, and that may begin anew after a useful contact. Who recovers counts its casts anew: they are taken for those of before.
+//! Cost: one contact per round for each infective process (one that has a hot rumor), or for every process with pull.
+//! With a traffic of m messages per process, the residue (the fraction of processes that the rumor misses) is about
+//! e^(-m).
+//!
+//! Model: rounds on accurate clocks, with message delays below a third of a round. Crashes and loss only increase the
+//! residue.
+//!
+//! Limitations: the broadcast is not atomic, because any finite k leaves a residue. A restarted process forgets its
+//! delivered rumors and reuses sequence numbers, so its new broadcasts are treated as duplicates.
+//!
+//! # Loss of interest
+//!
+//! A process evaluates each hot rumor once per round. With feedback, a contact is *unnecessary* if the recipient
+//! already knew the rumor. A round counts against the rumor if it had an unnecessary contact and no useful one. In the
+//! blind variant, every round with a contact counts.
+//!
+//! In the coin variant, each such round removes the rumor with probability 1/k. In the counter variants, the rumor is
+//! removed after k such rounds, and a useful contact optionally resets the counter.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -18,57 +29,57 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
 use super::data::Data;
-use super::rounds::{Contact, RoundTimer, Rounds};
-use super::targets::another;
-use crate::multicast::{Cast, Multicast, Probabilistic};
-use crate::seen::Seen;
+use super::rounds::{ContactMode, RoundTimer, Rounds};
+use super::targets::random_peer;
+use crate::multicast::{Broadcast, Multicast, Probabilistic};
+use crate::seen::SeenSet;
 
-/// What counts against a rumour.
+/// The choice between the blind and feedback variants of Demers et al.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Judging {
-    /// Every contact.
+pub enum FeedbackMode {
+    /// Every contact counts against the rumor, regardless of the recipient's state.
     Blind,
-    /// A contact with somebody who knew it; the other says so.
+    /// A contact counts against the rumor only if the recipient replies that it already knew the rumor.
     Feedback,
 }
 
-/// How a process loses interest in a rumour.
+/// The rule by which a process loses interest in a rumor (counter or coin in Demers et al.).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Interest {
-    /// With probability 1/k each time that something counts against it.
+pub enum LossOfInterest {
+    /// Loses interest with probability 1/k after each round that counts against the rumor.
     Coin,
-    /// When k rounds count against it in all.
+    /// Loses interest after a total of k rounds count against the rumor.
     Accumulate,
-    /// When k rounds in a row count against it.
+    /// Loses interest after k rounds count against the rumor with no useful contact in between.
     Reset,
 }
 
-/// How rumours are told.
+/// Rumor mongering settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct RumorSettings {
-    /// Who tells whom.
-    pub contact: Contact,
-    /// What counts against a rumour.
-    pub judging: Judging,
-    /// How a process loses interest.
-    pub interest: Interest,
-    /// The k of the books, at least 1.
+    /// The direction in which rumors flow: push, pull or push-pull.
+    pub contact: ContactMode,
+    /// The blind or feedback variant.
+    pub feedback: FeedbackMode,
+    /// The counter or coin variant.
+    pub loss_of_interest: LossOfInterest,
+    /// The parameter k of Demers et al.: the counter limit, or the inverse of the coin probability. At least 1.
     pub k: u32,
 }
 
-/// What processes say to each other.
+/// A wire message of rumor mongering.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum RumorMessage<P> {
-    /// A rumour.
+    /// A rumor.
     Data(Data<P>),
-    /// Whether it was known already.
+    /// The recipient's response to a rumor.
     Feedback {
-        /// Which.
+        /// ID of the rumor.
         id: MsgId,
-        /// Was it?
+        /// Whether the recipient already knew the rumor.
         knew: bool,
     },
-    /// Asks for rumours.
+    /// A pull request for the peer's hot rumors.
     Request,
 }
 
@@ -83,39 +94,39 @@ impl<P: fmt::Display> fmt::Display for RumorMessage<P> {
     }
 }
 
-/// A rumour that is told.
+/// A rumor that this process is still spreading.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Hot<P> {
+struct HotRumor<P> {
     data: Data<P>,
-    /// The round in which it was heard.
-    since: u64,
-    /// How much counts against it.
+    /// The round in which the rumor was received.
+    received_round: u64,
+    /// Number of rounds that have counted against the rumor.
     counter: u32,
-    /// Was there, in this round, a contact with somebody who needed it; with somebody who did not?
+    /// Whether a recipient needed the rumor in this round. `unnecessary` records whether a contact counted against it.
     useful: bool,
-    useless: bool,
+    unnecessary: bool,
 }
 
-/// One node.
+/// The rumor mongering layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct RumorMongering<P> {
     rounds: Rounds,
     settings: RumorSettings,
-    ids: MsgIds,
-    seen: Seen,
-    hot: Vec<Hot<P>>,
+    ids: MsgIdGenerator,
+    seen: SeenSet,
+    hot_rumors: Vec<HotRumor<P>>,
 }
 
 impl<P> RumorMongering<P> {
-    /// A node that has heard nothing.
+    /// Creates the layer with no rumors.
     #[must_use]
     pub const fn new(settings: RumorSettings, rounds: Rounds) -> Self {
         RumorMongering {
             rounds,
             settings,
-            ids: MsgIds::new(),
-            seen: Seen::new(),
-            hot: Vec::new(),
+            ids: MsgIdGenerator::new(),
+            seen: SeenSet::new(),
+            hot_rumors: Vec::new(),
         }
     }
 }
@@ -128,15 +139,15 @@ impl<P: Payload> Protocol for RumorMongering<P> {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(_) => self.go_on(fx),
-            Event::Request(Cast(payload)) => {
+            Event::Boot(_) => self.schedule_round(fx),
+            Event::Request(Broadcast(payload)) => {
                 let id = self.ids.next(fx.me());
-                self.hear(Data { id, payload }, fx);
+                self.on_rumor(Data { id, payload }, fx);
             }
             Event::Indication(Arrival { from, msg }) => match msg {
                 RumorMessage::Data(data) => self.on_data(from, data, fx),
                 RumorMessage::Feedback { id, knew } => self.on_feedback(id, knew),
-                RumorMessage::Request => self.tell(from, fx),
+                RumorMessage::Request => self.send_hot_rumors(from, fx),
             },
             Event::Timer(RoundTimer::Round) => self.on_round(fx),
             Event::Timer(RoundTimer::Contact) => self.contact(fx),
@@ -146,112 +157,122 @@ impl<P: Payload> Protocol for RumorMongering<P> {
 
 impl<P: Payload> RumorMongering<P> {
     fn on_round(&mut self, fx: &mut impl Effects<Self>) {
-        self.rounds.begun();
-        self.judge(fx);
-        self.go_on(fx);
-        if self.is_busy() && self.rounds.contact_now(fx) {
+        self.rounds.start_round();
+        self.update_interest(fx);
+        self.schedule_round(fx);
+        if self.is_active() && self.rounds.schedule_contact(fx) {
             self.contact(fx);
         }
     }
 
-    /// Whoever pulls never knows whether there is something to hear.
-    fn is_busy(&self) -> bool {
-        self.settings.contact.pulls() || !self.hot.is_empty()
+    /// Returns whether this process should initiate contacts. With pull, it always does, because a peer may have hot
+    /// rumors.
+    fn is_active(&self) -> bool {
+        self.settings.contact.pulls() || !self.hot_rumors.is_empty()
     }
 
-    fn go_on(&mut self, fx: &mut impl Effects<Self>) {
-        if self.is_busy() {
-            self.rounds.wake(fx);
+    fn schedule_round(&mut self, fx: &mut impl Effects<Self>) {
+        if self.is_active() {
+            self.rounds.schedule_next(fx);
         }
     }
 
     fn contact(&mut self, fx: &mut impl Effects<Self>) {
         let now = self.rounds.current(fx);
         let RumorSettings { contact, .. } = self.settings;
-        let tells =
-            contact.pushes() && self.hot.iter().any(|hot| self.rounds.tells(hot.since, now));
-        if !tells && !contact.pulls() {
+        let has_rumor_to_push = contact.pushes()
+            && self
+                .hot_rumors
+                .iter()
+                .any(|rumor| self.rounds.may_spread(rumor.received_round, now));
+        if !has_rumor_to_push && !contact.pulls() {
             return;
         }
-        let Some(other) = another(fx) else { return };
+        let Some(other) = random_peer(fx) else { return };
         if contact.pushes() {
-            self.tell(other, fx);
+            self.send_hot_rumors(other, fx);
         }
         if contact.pulls() {
             fx.send(other, RumorMessage::Request);
         }
     }
 
-    /// Tells all hot rumours; who has heard one in a common round tells it from the next.
-    fn tell(&mut self, to: NodeId, fx: &mut impl Effects<Self>) {
+    /// Sends all hot rumors to `to`. With synchronous rounds, rumors received in the current round are excluded.
+    fn send_hot_rumors(&mut self, to: NodeId, fx: &mut impl Effects<Self>) {
         let now = self.rounds.current(fx);
         let rounds = &self.rounds;
-        let told = |hot: &&mut Hot<P>| rounds.tells(hot.since, now);
-        for hot in self.hot.iter_mut().filter(told) {
-            if self.settings.judging == Judging::Blind {
-                hot.useless = true;
+        let spread = |rumor: &&mut HotRumor<P>| rounds.may_spread(rumor.received_round, now);
+        for rumor in self.hot_rumors.iter_mut().filter(spread) {
+            if self.settings.feedback == FeedbackMode::Blind {
+                rumor.unnecessary = true;
             }
-            fx.send(to, RumorMessage::Data(hot.data.clone()));
+            fx.send(to, RumorMessage::Data(rumor.data.clone()));
         }
     }
 
     fn on_data(&mut self, from: NodeId, data: Data<P>, fx: &mut impl Effects<Self>) {
         let id = data.id;
         let now = self.rounds.current(fx);
-        // What is no longer hot was heard in an earlier round.
-        let heard = |hot: &Hot<P>| hot.data.id == id && !self.rounds.knows(hot.since, now);
-        let in_this_round = self.hot.iter().any(heard);
-        let is_new = self.hear(data, fx);
-        if self.settings.judging == Judging::Feedback {
+        // A rumor that is no longer hot must have arrived in an earlier round.
+        let arrived_this_round = |rumor: &HotRumor<P>| {
+            rumor.data.id == id && !self.rounds.is_visible(rumor.received_round, now)
+        };
+        let in_this_round = self.hot_rumors.iter().any(arrived_this_round);
+        let is_new = self.on_rumor(data, fx);
+        if self.settings.feedback == FeedbackMode::Feedback {
             let knew = !is_new && !in_this_round;
             fx.send(from, RumorMessage::Feedback { id, knew });
         }
     }
 
-    /// True if it is new.
-    fn hear(&mut self, data: Data<P>, fx: &mut impl Effects<Self>) -> bool {
+    /// Delivers a rumor and makes it hot, unless it is a duplicate. Returns `true` if it is new.
+    fn on_rumor(&mut self, data: Data<P>, fx: &mut impl Effects<Self>) -> bool {
         if !self.seen.insert(data.id) {
             return false;
         }
         fx.indicate(data.deliver());
         if fx.nodes() == 1 {
-            return true; // nobody would ever say that the rumour is old
+            return true; // Without peers, the rumor would stay hot forever.
         }
-        self.hot.push(Hot {
+        self.hot_rumors.push(HotRumor {
             data,
-            since: self.rounds.current(fx),
+            received_round: self.rounds.current(fx),
             counter: 0,
             useful: false,
-            useless: false,
+            unnecessary: false,
         });
-        self.go_on(fx);
+        self.schedule_round(fx);
         true
     }
 
     fn on_feedback(&mut self, id: MsgId, knew: bool) {
-        if let Some(hot) = self.hot.iter_mut().find(|hot| hot.data.id == id) {
-            hot.useful |= !knew;
-            hot.useless |= knew;
+        if let Some(rumor) = self.hot_rumors.iter_mut().find(|rumor| rumor.data.id == id) {
+            rumor.useful |= !knew;
+            rumor.unnecessary |= knew;
         }
     }
 
-    /// Judges every rumour by the contacts of the round that is over.
-    fn judge(&mut self, fx: &mut impl Effects<Self>) {
-        let RumorSettings { interest, k, .. } = self.settings;
-        self.hot.retain_mut(|hot| {
-            let (useful, useless) = (hot.useful, hot.useless);
-            (hot.useful, hot.useless) = (false, false);
-            if useful && interest == Interest::Reset {
-                hot.counter = 0;
+    /// Applies the loss-of-interest rule to each hot rumor, based on the contacts of the previous round.
+    fn update_interest(&mut self, fx: &mut impl Effects<Self>) {
+        let RumorSettings {
+            loss_of_interest,
+            k,
+            ..
+        } = self.settings;
+        self.hot_rumors.retain_mut(|rumor| {
+            let (useful, unnecessary) = (rumor.useful, rumor.unnecessary);
+            (rumor.useful, rumor.unnecessary) = (false, false);
+            if useful && loss_of_interest == LossOfInterest::Reset {
+                rumor.counter = 0;
             }
-            if useful || !useless {
+            if useful || !unnecessary {
                 return true;
             }
-            match interest {
-                Interest::Coin => fx.pick("lose_interest", k) != 0,
-                Interest::Accumulate | Interest::Reset => {
-                    hot.counter += 1;
-                    hot.counter < k
+            match loss_of_interest {
+                LossOfInterest::Coin => fx.pick("lose_interest", k) != 0,
+                LossOfInterest::Accumulate | LossOfInterest::Reset => {
+                    rumor.counter += 1;
+                    rumor.counter < k
                 }
             }
         });
@@ -260,12 +281,12 @@ impl<P: Payload> RumorMongering<P> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::rounds::Decisions;
+    use super::super::rounds::RoundModel;
     use super::*;
     use alloc::vec;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
-    const SECOND: Span = Span::from_secs(1);
+    const SECOND: SimDuration = SimDuration::from_secs(1);
 
     fn data(origin: u32) -> Data<u8> {
         Data {
@@ -277,34 +298,32 @@ mod tests {
         }
     }
 
-    fn bench(
-        contact: Contact,
-        judging: Judging,
-        interest: Interest,
+    fn setup(
+        contact: ContactMode,
+        feedback: FeedbackMode,
+        loss_of_interest: LossOfInterest,
         k: u32,
-        decisions: Decisions,
-    ) -> Rig<RumorMongering<u8>> {
+        model: RoundModel,
+    ) -> TestHarness<RumorMongering<u8>> {
         let settings = RumorSettings {
             contact,
-            judging,
-            interest,
+            feedback,
+            loss_of_interest,
             k,
         };
-        let mut rig = Rig::new(RumorMongering::new(
-            settings,
-            Rounds::every(SECOND, decisions),
-        ));
-        rig.boot();
-        rig
+        let mut harness =
+            TestHarness::new(RumorMongering::new(settings, Rounds::every(SECOND, model)));
+        harness.boot();
+        harness
     }
 
-    fn push(interest: Interest, k: u32) -> Rig<RumorMongering<u8>> {
-        bench(
-            Contact::Push,
-            Judging::Feedback,
-            interest,
+    fn push(loss_of_interest: LossOfInterest, k: u32) -> TestHarness<RumorMongering<u8>> {
+        setup(
+            ContactMode::Push,
+            FeedbackMode::Feedback,
+            loss_of_interest,
             k,
-            Decisions::Snapshot,
+            RoundModel::Snapshot,
         )
     }
 
@@ -319,16 +338,20 @@ mod tests {
         effects.into_iter().filter_map(sent).collect()
     }
 
-    fn hear(rig: &mut Rig<RumorMongering<u8>>, from: u32) -> Vec<(NodeId, RumorMessage<u8>)> {
+    fn on_rumor(
+        harness: &mut TestHarness<RumorMongering<u8>>,
+        from: u32,
+    ) -> Vec<(NodeId, RumorMessage<u8>)> {
         let msg = RumorMessage::Data(data(1));
         let from = NodeId(from);
-        sent(rig.indication(Arrival { from, msg }).effects())
+        sent(harness.indication(Arrival { from, msg }).effects())
     }
 
-    /// A round in which the one that is told knew the rumour, or did not; true if it was told at all.
-    fn round(rig: &mut Rig<RumorMongering<u8>>, knew: bool) -> bool {
-        let told = sent(
-            rig.wait(SECOND)
+    /// Runs one round in which the recipient's feedback is `knew`. Returns `true` if the rumor was sent.
+    fn round(harness: &mut TestHarness<RumorMongering<u8>>, knew: bool) -> bool {
+        let spread = sent(
+            harness
+                .advance(SECOND)
                 .choices(&[0])
                 .timer(RoundTimer::Round)
                 .effects(),
@@ -336,71 +359,85 @@ mod tests {
         let id = data(0).id;
         let from = NodeId(1);
         let msg = RumorMessage::Feedback { id, knew };
-        rig.indication(Arrival { from, msg }).effects();
-        !told.is_empty()
+        harness.indication(Arrival { from, msg }).effects();
+        !spread.is_empty()
     }
 
     #[test]
-    fn a_rumour_is_told_from_the_next_round_on() {
-        let mut rig = push(Interest::Reset, 1);
-        rig.wait(Span::from_millis(300));
-        let effects = rig.request(Cast(7)).effects();
+    fn rumor_is_spread_from_next_round() {
+        let mut harness = push(LossOfInterest::Reset, 1);
+        harness.advance(SimDuration::from_millis(300));
+        let effects = harness.request(Broadcast(7)).effects();
         assert_eq!(
             effects[1..],
-            [Effect::Arm(RoundTimer::Round, Span::from_millis(700))]
+            [Effect::Arm(
+                RoundTimer::Round,
+                SimDuration::from_millis(700)
+            )]
         );
-        let effects = rig
-            .wait(Span::from_millis(700))
+        let effects = harness
+            .advance(SimDuration::from_millis(700))
             .choices(&[1])
             .timer(RoundTimer::Round)
             .effects();
         assert_eq!(sent(effects), [(NodeId(2), RumorMessage::Data(data(0)))]);
     }
 
-    /// The answer says what was known when the round began; or, with immediate decisions, when the rumour came.
+    /// Feedback reflects the state at the start of the round or, with immediate decisions, the state when the rumor
+    /// arrives.
     #[test]
-    fn feedback_tells_what_was_known() {
+    fn feedback_reports_whether_rumor_was_known() {
         let id = data(1).id;
-        let answer = |to, knew| vec![(NodeId(to), RumorMessage::Feedback { id, knew })];
-        for (decisions, again) in [(Decisions::Snapshot, false), (Decisions::Immediate, true)] {
-            let mut rig = bench(
-                Contact::Push,
-                Judging::Feedback,
-                Interest::Coin,
+        let feedback = |to, knew| vec![(NodeId(to), RumorMessage::Feedback { id, knew })];
+        for (model, again) in [(RoundModel::Snapshot, false), (RoundModel::Immediate, true)] {
+            let mut harness = setup(
+                ContactMode::Push,
+                FeedbackMode::Feedback,
+                LossOfInterest::Coin,
                 1,
-                decisions,
+                model,
             );
-            assert_eq!(hear(&mut rig, 1), answer(1, false));
-            assert_eq!(hear(&mut rig, 2), answer(2, again));
-            rig.wait(SECOND);
-            assert_eq!(hear(&mut rig, 2), answer(2, true));
+            assert_eq!(on_rumor(&mut harness, 1), feedback(1, false));
+            assert_eq!(on_rumor(&mut harness, 2), feedback(2, again));
+            harness.advance(SECOND);
+            assert_eq!(on_rumor(&mut harness, 2), feedback(2, true));
         }
     }
 
     #[test]
-    fn a_counter_resets_or_accumulates() {
-        let fate = |interest| {
-            let mut rig = push(interest, 2);
-            rig.request(Cast(7)).effects();
-            [true, false, true, true, true].map(|knew| round(&mut rig, knew))
+    fn counter_resets_or_accumulates() {
+        let sent_per_round = |loss_of_interest| {
+            let mut harness = push(loss_of_interest, 2);
+            harness.request(Broadcast(7)).effects();
+            [true, false, true, true, true].map(|knew| round(&mut harness, knew))
         };
-        assert_eq!(fate(Interest::Accumulate), [true, true, true, false, false]);
-        assert_eq!(fate(Interest::Reset), [true, true, true, true, false]);
+        assert_eq!(
+            sent_per_round(LossOfInterest::Accumulate),
+            [true, true, true, false, false]
+        );
+        assert_eq!(
+            sent_per_round(LossOfInterest::Reset),
+            [true, true, true, true, false]
+        );
     }
 
     #[test]
-    fn a_coin_is_thrown_for_every_useless_round() {
-        let mut rig = push(Interest::Coin, 5);
-        rig.request(Cast(7)).effects();
-        assert!(round(&mut rig, false) && round(&mut rig, true));
-        // Its interest survives the first throw, and not the second.
-        rig.wait(SECOND).choices(&[3, 0]).timer(RoundTimer::Round);
+    fn coin_is_tossed_after_each_unnecessary_round() {
+        let mut harness = push(LossOfInterest::Coin, 5);
+        harness.request(Broadcast(7)).effects();
+        assert!(round(&mut harness, false) && round(&mut harness, true));
+        // The rumor survives the first coin toss but not the second.
+        harness
+            .advance(SECOND)
+            .choices(&[3, 0])
+            .timer(RoundTimer::Round);
         let (id, from) = (data(0).id, NodeId(1));
         let msg = RumorMessage::Feedback { id, knew: true };
-        rig.effects();
-        rig.indication(Arrival { from, msg });
+        harness.effects();
+        harness.indication(Arrival { from, msg });
         assert_eq!(
-            rig.wait(SECOND)
+            harness
+                .advance(SECOND)
                 .choices(&[0])
                 .timer(RoundTimer::Round)
                 .effects(),
@@ -408,56 +445,58 @@ mod tests {
         );
     }
 
-    /// Blind: nobody is asked, and every round with a contact counts.
+    /// The blind variant sends no feedback, and every round with a contact counts.
     #[test]
-    fn without_feedback_a_rumour_is_told_k_times() {
-        let mut rig = bench(
-            Contact::Push,
-            Judging::Blind,
-            Interest::Accumulate,
+    fn blind_counter_sends_rumor_k_times() {
+        let mut harness = setup(
+            ContactMode::Push,
+            FeedbackMode::Blind,
+            LossOfInterest::Accumulate,
             2,
-            Decisions::Snapshot,
+            RoundModel::Snapshot,
         );
-        assert_eq!(hear(&mut rig, 1), []);
-        let mut told = || {
+        assert_eq!(on_rumor(&mut harness, 1), []);
+        let mut spread = || {
             !sent(
-                rig.wait(SECOND)
+                harness
+                    .advance(SECOND)
                     .choices(&[0])
                     .timer(RoundTimer::Round)
                     .effects(),
             )
             .is_empty()
         };
-        assert_eq!([told(), told(), told()], [true, true, false]);
+        assert_eq!([spread(), spread(), spread()], [true, true, false]);
     }
 
     #[test]
-    fn who_is_pulled_tells_what_is_hot_and_hears_whether_it_was_needed() {
-        let mut rig = bench(
-            Contact::Pull,
-            Judging::Feedback,
-            Interest::Reset,
+    fn pull_request_returns_hot_rumors() {
+        let mut harness = setup(
+            ContactMode::Pull,
+            FeedbackMode::Feedback,
+            LossOfInterest::Reset,
             1,
-            Decisions::Snapshot,
+            RoundModel::Snapshot,
         );
         let request = |from| Arrival {
             from: NodeId(from),
             msg: RumorMessage::Request,
         };
-        rig.request(Cast(7)).effects();
+        harness.request(Broadcast(7)).effects();
         assert_eq!(
-            rig.indication(request(1)).effects(),
+            harness.indication(request(1)).effects(),
             [],
-            "heard in this round"
+            "a rumor is not spread in the round in which it arrives"
         );
-        let asked = sent(
-            rig.wait(SECOND)
+        let requests = sent(
+            harness
+                .advance(SECOND)
                 .choices(&[1])
                 .timer(RoundTimer::Round)
                 .effects(),
         );
-        assert_eq!(asked, [(NodeId(2), RumorMessage::Request)]);
-        let told = sent(rig.indication(request(1)).effects());
-        assert_eq!(told, [(NodeId(1), RumorMessage::Data(data(0)))]);
+        assert_eq!(requests, [(NodeId(2), RumorMessage::Request)]);
+        let spread = sent(harness.indication(request(1)).effects());
+        assert_eq!(spread, [(NodeId(1), RumorMessage::Data(data(0)))]);
     }
 }

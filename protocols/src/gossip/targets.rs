@@ -1,81 +1,81 @@
-//! Whom to tell: distinct others, picked at random, in time and memory that depend on how many are picked and not on how
-//! many there are.
+//! Random selection of distinct gossip targets. Time and memory depend on the sample size, not on the number of
+//! processes.
 //!
-//! Source: Floyd's algorithm for a random sample (Bentley, Floyd 1987): every set of that size is equally likely.
+//! Source: Floyd's sampling algorithm (Bentley and Floyd 1987). Every subset of the requested size is equally likely.
 
 use alloc::vec::Vec;
 
 use sim_core::kernel::prelude::*;
 
-/// So many are kept without a heap: an epidemic in a million processes picks a million times.
-const NEAR: usize = 16;
+/// Number of targets stored without a heap allocation. An epidemic among a million processes samples a million times.
+const INLINE_CAPACITY: usize = 16;
 
-/// Some other processes, no two the same.
+/// A set of distinct peers.
 #[derive(Debug)]
 pub(super) struct Targets {
-    near: [u32; NEAR],
-    far: Vec<u32>,
+    inline: [u32; INLINE_CAPACITY],
+    overflow: Vec<u32>,
     len: usize,
     me: NodeId,
 }
 
-/// `count` others, all sets equally likely; all others, if there are no more.
-pub(super) fn some_others<P: Protocol>(fx: &mut impl Effects<P>, count: u32) -> Targets {
-    let others = fx.nodes() - 1;
+/// Samples `count` distinct peers uniformly at random. Returns all peers if there are fewer than `count`.
+pub(super) fn sample_peers<P: Protocol>(fx: &mut impl Effects<P>, count: u32) -> Targets {
+    let peers = fx.nodes() - 1;
     let mut targets = Targets {
-        near: [0; NEAR],
-        far: Vec::new(),
+        inline: [0; INLINE_CAPACITY],
+        overflow: Vec::new(),
         len: 0,
         me: fx.me(),
     };
-    for last in others - count.min(others)..others {
-        let place = fx.pick("target", last + 1);
-        let place = if targets.has(place) { last } else { place };
-        targets.add(place);
+    for last in peers - count.min(peers)..peers {
+        let index = fx.pick("target", last + 1);
+        let index = if targets.contains(index) { last } else { index };
+        targets.add(index);
     }
     targets
 }
 
-/// One other process, if there is one.
-pub(super) fn another<P: Protocol>(fx: &mut impl Effects<P>) -> Option<NodeId> {
-    let (me, others) = (fx.me(), fx.nodes() - 1);
-    (others > 0).then(|| other(me, fx.pick("target", others)))
+/// Returns a random peer, or `None` if this is the only process.
+pub(super) fn random_peer<P: Protocol>(fx: &mut impl Effects<P>) -> Option<NodeId> {
+    let (me, peers) = (fx.me(), fx.nodes() - 1);
+    (peers > 0).then(|| peer_at(me, fx.pick("target", peers)))
 }
 
-/// Sends a message to each of `count` others.
-pub(crate) fn send_to_some<P, M>(fx: &mut impl Effects<P>, count: u32, msg: &M)
+/// Sends `msg` to `count` distinct random peers.
+pub(crate) fn send_to_random_peers<P, M>(fx: &mut impl Effects<P>, count: u32, msg: &M)
 where
     P: Protocol<Needs: Port<Request = Transmit<M>>>,
     M: Payload,
 {
-    for target in some_others(fx, count).iter() {
+    for target in sample_peers(fx, count).iter() {
         fx.send(target, msg.clone());
     }
 }
 
-/// The other process at a place, in the order of their numbers.
-const fn other(me: NodeId, place: u32) -> NodeId {
-    NodeId(if place < me.0 { place } else { place + 1 })
+/// Returns the peer at `index` in the list of all processes except `me`.
+const fn peer_at(me: NodeId, index: u32) -> NodeId {
+    NodeId(if index < me.0 { index } else { index + 1 })
 }
 
 impl Targets {
     pub(super) fn iter(&self) -> impl Iterator<Item = NodeId> + '_ {
-        self.places().map(|place| other(self.me, place))
+        self.indices().map(|index| peer_at(self.me, index))
     }
 
-    fn places(&self) -> impl Iterator<Item = u32> + '_ {
-        let near = &self.near[..self.len.min(NEAR)];
-        near.iter().chain(&self.far).copied()
+    fn indices(&self) -> impl Iterator<Item = u32> + '_ {
+        let inline = &self.inline[..self.len.min(INLINE_CAPACITY)];
+        inline.iter().chain(&self.overflow).copied()
     }
 
-    fn has(&self, place: u32) -> bool {
-        self.places().any(|known| known == place)
+    fn contains(&self, index: u32) -> bool {
+        self.indices().any(|selected| selected == index)
     }
 
-    fn add(&mut self, place: u32) {
-        match self.near.get_mut(self.len) {
-            Some(slot) => *slot = place,
-            None => self.far.push(place),
+    fn add(&mut self, index: u32) {
+        match self.inline.get_mut(self.len) {
+            Some(slot) => *slot = index,
+            None => self.overflow.push(index),
         }
         self.len += 1;
     }
@@ -85,76 +85,79 @@ impl Targets {
 mod tests {
     use super::*;
     use alloc::vec;
-    use sim_core::kernel::random::{Key, Purpose};
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::random::{DrawKey, Purpose};
+    use sim_core::kernel::test_harness::TestHarness;
 
-    /// Asks for so many targets, and sends to them.
+    /// A test protocol that sends a message to the given number of random peers.
     #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-    struct Asker(u32);
+    struct Gossiper(u32);
 
-    impl Protocol for Asker {
+    impl Protocol for Gossiper {
         type Offers = Silent;
         type Needs = Net<u8>;
         type Timer = Never;
         type Disk = ();
         fn on(&mut self, _: Event<Self>, fx: &mut impl Effects<Self>) {
-            send_to_some(fx, self.0, &7);
+            send_to_random_peers(fx, self.0, &7);
         }
     }
 
-    fn sent(rig: &mut Rig<Asker>) -> Vec<u32> {
-        let effects = rig.boot().effects();
+    fn sent(harness: &mut TestHarness<Gossiper>) -> Vec<u32> {
+        let effects = harness.boot().effects();
         let to = |effect| match effect {
             Effect::Request(Transmit {
                 to: Group::One(to), ..
             }) => to.0,
-            other => panic!("{other:?}"),
+            unexpected => panic!("{unexpected:?}"),
         };
         effects.into_iter().map(to).collect()
     }
 
     #[test]
-    fn picks_distinct_others() {
-        let mut rig = Rig::new(Asker(3));
-        // Places 0 to 3 are processes 0, 2, 3, 4. The second pick falls on what is taken, and gets the last instead.
-        rig.as_node(NodeId(1), 5).choices(&[1, 1, 0]);
-        assert_eq!(sent(&mut rig), [2, 3, 0]);
+    fn selects_distinct_peers() {
+        let mut harness = TestHarness::new(Gossiper(3));
+        // Indices 0 to 3 map to processes 0, 2, 3 and 4. The second choice collides, so Floyd's algorithm takes the
+        // highest index in that step's range.
+        harness.as_node(NodeId(1), 5).choices(&[1, 1, 0]);
+        assert_eq!(sent(&mut harness), [2, 3, 0]);
     }
 
     #[test]
-    fn there_may_be_fewer_than_asked_for() {
-        let mut rig = Rig::new(Asker(9));
-        rig.as_node(NodeId(0), 3).choices(&[0, 0]);
-        assert_eq!(sent(&mut rig), [1, 2]);
-        assert_eq!(sent(rig.as_node(NodeId(0), 1)), [0; 0]);
+    fn sample_is_capped_at_peer_count() {
+        let mut harness = TestHarness::new(Gossiper(9));
+        harness.as_node(NodeId(0), 3).choices(&[0, 0]);
+        assert_eq!(sent(&mut harness), [1, 2]);
+        assert_eq!(sent(harness.as_node(NodeId(0), 1)), [0; 0]);
     }
 
-    /// More than are kept without a heap, and each equally often.
+    /// Uses a sample size above the inline capacity.
     #[test]
-    fn every_process_is_picked_equally_often() {
+    fn selection_is_uniform() {
         let (nodes, count, rounds) = (50, 20, 5_000);
-        let mut times = vec![0_u32; 50];
-        let mut rig = Rig::new(Asker(count));
-        rig.as_node(NodeId(7), nodes);
-        rig.env().choices = sim_core::kernel::env::Choices::Keyed {
-            key: Key::new(1, Purpose::Choice),
-            made: 0,
+        let mut counts = vec![0_u32; 50];
+        let mut harness = TestHarness::new(Gossiper(count));
+        harness.as_node(NodeId(7), nodes);
+        harness.env().choices = sim_core::kernel::env::ChoiceSource::Keyed {
+            key: DrawKey::new(1, Purpose::Choice),
+            choice_count: 0,
         };
         for _ in 0..rounds {
-            let mut targets = sent(&mut rig);
+            let mut targets = sent(&mut harness);
             targets.sort();
             targets.dedup();
-            assert_eq!(targets.len(), 20, "they are distinct");
+            assert_eq!(targets.len(), 20, "targets must be distinct");
             for target in targets {
-                times[target as usize] += 1;
+                counts[target as usize] += 1;
             }
         }
-        assert_eq!(times[7], 0, "never itself");
-        // Mean 5000 * 20/49 = 2041, standard deviation 35: five of them.
-        let off = times.iter().enumerate().filter(|(node, _)| *node != 7);
+        assert_eq!(counts[7], 0, "a process never selects itself");
+        // The mean is 5000 * 20/49 = 2041 and the standard deviation is 35. Allow five standard deviations.
+        let peer_counts = counts.iter().enumerate().filter(|(node, _)| *node != 7);
         assert!(
-            off.clone().all(|(_, times)| times.abs_diff(2041) < 175),
-            "{times:?}"
+            peer_counts
+                .clone()
+                .all(|(_, counts)| counts.abs_diff(2041) < 175),
+            "{counts:?}"
         );
     }
 }

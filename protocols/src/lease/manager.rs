@@ -1,48 +1,63 @@
-//! Leases from one manager, held by the clock.
+//! Time-based leases, granted by a single manager.
 //!
-//! Source: Gray and Cheriton 1989 (SOSP), with a queue. Needs perfect links, offers a lease. One process grants the lease to
-//! one process at a time, for a term on its own monotonic clock. A holder counts its term from when it *sent* the request,
-//! on its own monotonic clock, and stops a margin before the end; no message has to arrive for that. Whoever waited in the
-//! queue is called when its turn comes and asks anew, for its first request may be older than a term.
-//! Cost: 2 messages a lease, 4 if the asker had to wait, 1 to release; two message delays, or two after the turn has come.
-//! Model: crash-recovery, with a correct manager for liveness; after a restart the manager grants nothing for a term, and
-//! notifies all clients so that they repeat their pending requests.
-//! Where it fails: two hold at once if a holder's clock is slow, or the manager's fast, by more than the margin over a
-//! term, and if a holder is paused: it does not look at its clock before it acts. No token fences off what a former holder
-//! still does. Two lessons are settings: a lease by wall clocks, which have to agree, and a
-//! manager that frees the lease for whoever asks.
+//! Source: Gray and Cheriton 1989 (SOSP), extended with a wait queue.
+//!
+//! The manager grants the lease to one client at a time, for a term that it measures on its monotonic clock. The client
+//! measures the term on its own monotonic clock, starting when it *sent* the request. It stops using the lease a safety
+//! margin before the term ends, without any message. When a queued client reaches the head of the queue, the manager
+//! sends it an `Offer`. The client then repeats its request, because the original one may be older than a term.
+//!
+//! * Requires perfect links. Provides a lease.
+//! * Cost: 2 messages per lease, or 4 if the client was queued, plus 1 to release it. Acquiring takes two message
+//!   delays, counted from the `Offer` for a queued client.
+//! * Fault model: crash-recovery. Liveness requires a correct manager. After a restart, the manager grants nothing for
+//!   one term, and notifies all clients so that they repeat their pending requests.
+//!
+//! # Limitations
+//!
+//! Two clients can hold the lease at the same time in these cases:
+//!
+//! * The holder's clock is slow, or the manager's clock is fast, by more than the margin over one term.
+//! * The holder is paused, because it does not check its clock before it acts. No fencing token protects against a
+//!   former holder.
+//!
+//! Two settings demonstrate common bugs: `use_wall_clock` makes safety depend on synchronized clocks, and disabling
+//! `checks_owner` lets any client release the lease.
 
 use alloc::collections::VecDeque;
 use core::fmt;
 use core::marker::PhantomData;
 
-use abstractions::lease::{Demand, Lease, Notice};
+use abstractions::lease::{Indication, Lease, Request};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-/// The settings of the lease, the same at all processes.
+/// Lease settings. All processes must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Settings {
-    /// Who grants it.
+    /// The process that grants the lease.
     pub manager: NodeId,
-    /// How long it is granted for, on the manager's clock.
-    pub term: Span,
-    /// How long before its end a holder gives it up, on the holder's clock; shorter than the term.
-    pub margin: Span,
-    /// How many may wait for their turn; who finds the queue full asks again after a term.
-    pub queue_max: u32,
-    /// A grant says until when it lasts on the manager's wall clock, and a holder looks at its own: both have to agree.
-    pub by_wall_clock: bool,
-    /// The manager frees the lease only for who holds it. Else whoever releases late frees the lease of another.
+    /// Duration of a lease, on the manager's clock.
+    pub term: SimDuration,
+    /// Safety margin: the holder stops using the lease this much before the term ends, on its own clock. Must be
+    /// shorter than the term.
+    pub margin: SimDuration,
+    /// Maximum number of waiting clients. A client that finds the queue full retries after one term.
+    pub max_queue_length: u32,
+    /// Whether a grant carries an expiration time from the manager's wall clock, which the holder compares with its
+    /// own. This is safe only if the clocks are synchronized.
+    pub use_wall_clock: bool,
+    /// Whether the manager accepts a release only from the current holder. If not, a late release frees another
+    /// client's lease.
     pub checks_owner: bool,
 }
 
-/// Which request a message is about. Of two requests of one process the later one has the larger id.
+/// The id of a lease request. A client's later requests have higher ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RequestId {
-    /// The life of the process that asks: it counts anew after a crash.
+    /// The client's incarnation. Request numbers start over after a crash.
     pub incarnation: u32,
-    /// Its requests in this life, from 1.
+    /// The number of the request within the incarnation, starting at 1.
     pub number: u32,
 }
 
@@ -52,22 +67,22 @@ impl fmt::Display for RequestId {
     }
 }
 
-/// What the layer puts on the wire.
+/// A message between a client and the lease manager.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message {
-    /// To the manager: may I have it?
+    /// A client requests the lease.
     Ask(RequestId),
-    /// To the manager: I hold it or wait for it no longer.
+    /// A client releases the lease or cancels its request.
     GiveUp(RequestId),
-    /// From the manager: it is yours.
+    /// The manager grants the lease.
     Grant(RequestId),
-    /// From the manager: it is your turn, ask again.
+    /// `Offer`: the manager has reserved the lease for a queued client, which must now repeat its request.
     Turn(RequestId),
-    /// From the manager: there are too many before you.
+    /// The manager rejects a request because the queue is full.
     Full(RequestId),
-    /// From the manager: it is yours, until its wall clock shows this.
+    /// The manager grants the lease until this time on its wall clock.
     GrantUntil(RequestId, LocalTime),
-    /// From the manager: it has restarted and lost its queue.
+    /// The manager has restarted and lost its queue.
     Restarted,
 }
 
@@ -85,14 +100,14 @@ impl fmt::Display for Message {
     }
 }
 
-/// The timers of the layer.
+/// The timers of the client and the manager.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Timer {
-    /// A holder: the lease is over.
+    /// Client: the lease expires.
     End,
-    /// Who found the queue full: ask again.
+    /// Client: retry a request that was rejected because the queue was full.
     Again,
-    /// The manager: what it has granted is over.
+    /// Manager: the current grant or offer expires, or the wait after a restart ends.
     Term,
 }
 
@@ -106,11 +121,14 @@ impl fmt::Display for Timer {
     }
 }
 
-/// One process: a client, and the manager too if the settings say so.
+/// A process in the lease protocol. Every process is a client, and one is also the manager.
 ///
-/// A client marks `grant_came_too_late`. The manager marks `lease_ran_out` when a term ends that nobody gave up before,
-/// `lease_queue_full`, and `manager_waits` when it has crashed and lets a term pass. Both mark `lease_message_refused`
-/// for what is not for them.
+/// Marks:
+/// * `grant_came_too_late`: a client received a grant that had already expired.
+/// * `lease_ran_out`: a lease expired at the manager without being released.
+/// * `lease_queue_full`: the manager rejected a request because its queue was full.
+/// * `manager_waits`: the manager restarted and waits for one term.
+/// * `lease_message_refused`: the process dropped a message with the wrong sender or receiver.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LeaseManager<Q> {
     settings: Settings,
@@ -123,44 +141,44 @@ pub struct LeaseManager<Q> {
 /// The state of a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum ClientState {
-    /// It neither holds the lease nor waits for it.
+    /// The client neither holds the lease nor waits for it.
     Idle,
-    /// It has asked, at this reading of its clock in nanoseconds.
-    Waits { asked_ns: i64 },
-    Holds {
-        /// When its wall clock shows this the lease is over, if that is what counts.
-        until: Option<LocalTime>,
+    /// The client sent its request at this time on its monotonic clock, in nanoseconds.
+    Waiting { requested_ns: i64 },
+    Holding {
+        /// The expiration time on the wall clock, if the grant specified one.
+        expires_at: Option<LocalTime>,
     },
 }
 
 /// The state of the manager.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct ManagerState {
-    lease: State,
-    /// Who waits, each once.
+    lease: LeaseState,
+    /// The waiting clients, in arrival order. Each appears at most once.
     queue: VecDeque<(NodeId, RequestId)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum State {
+enum LeaseState {
     Free,
-    /// Kept for a process whose turn it is.
+    /// Reserved for the client that was at the head of the queue.
     Offered(NodeId, RequestId),
     Granted(NodeId, RequestId),
-    /// The manager has crashed and does not know.
+    /// The manager has restarted, and an earlier lease may still be valid.
     Unknown,
 }
 
 impl<Q> LeaseManager<Q> {
-    /// A process that knows of no lease.
+    /// Creates a process that does not hold the lease.
     ///
     /// # Panics
-    /// If the margin is not shorter than the term.
+    /// Panics if the margin is not shorter than the term.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         assert!(
             settings.margin < settings.term,
-            "a margin of {} leaves nothing of a term of {}",
+            "the margin ({}) must be shorter than the term ({})",
             settings.margin,
             settings.term
         );
@@ -172,7 +190,7 @@ impl<Q> LeaseManager<Q> {
             },
             client: ClientState::Idle,
             manager: ManagerState {
-                lease: State::Free,
+                lease: LeaseState::Free,
                 queue: VecDeque::new(),
             },
             link: PhantomData,
@@ -189,44 +207,44 @@ impl<Q: AtLeast<Perfect>> Protocol for LeaseManager<Q> {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => self.on_boot(boot, fx),
-            Event::Request(Demand::Acquire) => self.on_acquire(fx),
-            Event::Request(Demand::Release) => self.on_release(fx),
+            Event::Request(Request::Acquire) => self.on_acquire(fx),
+            Event::Request(Request::Release) => self.on_release(fx),
             Event::Indication(Arrival { from, msg }) => match msg {
                 Message::Ask(request_id) if fx.me() == self.settings.manager => {
-                    self.on_ask(from, request_id, fx)
+                    self.on_acquire_request(from, request_id, fx)
                 }
                 Message::GiveUp(request_id) if fx.me() == self.settings.manager => {
-                    self.on_give_up(from, request_id, fx)
+                    self.on_release_request(from, request_id, fx)
                 }
                 Message::Grant(request_id) if from == self.settings.manager => {
                     self.on_grant(request_id, None, fx)
                 }
-                Message::GrantUntil(request_id, until) if from == self.settings.manager => {
-                    self.on_grant(request_id, Some(until), fx)
+                Message::GrantUntil(request_id, expires_at) if from == self.settings.manager => {
+                    self.on_grant(request_id, Some(expires_at), fx)
                 }
                 Message::Turn(request_id) if from == self.settings.manager => {
-                    self.on_turn(request_id, fx)
+                    self.on_offer(request_id, fx)
                 }
                 Message::Full(request_id) if from == self.settings.manager => {
-                    self.on_full(request_id, fx)
+                    self.on_queue_full(request_id, fx)
                 }
                 Message::Restarted if from == self.settings.manager => self.on_restarted(fx),
                 _ => fx.mark("lease_message_refused"),
             },
-            Event::Timer(Timer::End) => self.on_end(fx),
-            Event::Timer(Timer::Again) => self.ask(fx),
-            Event::Timer(Timer::Term) => self.on_term(fx),
+            Event::Timer(Timer::End) => self.on_lease_expired(fx),
+            Event::Timer(Timer::Again) => self.send_request(fx),
+            Event::Timer(Timer::Term) => self.on_term_expired(fx),
         }
     }
 }
 
-/// The client.
+/// Client role.
 impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
     fn on_boot(&mut self, boot: Boot<()>, fx: &mut impl Effects<Self>) {
         self.request_id.incarnation = boot.incarnation;
         if boot.is_recovery() && fx.me() == self.settings.manager {
-            // What it granted before the crash may still be held.
-            self.manager.lease = State::Unknown;
+            // A lease that was granted before the crash may still be valid.
+            self.manager.lease = LeaseState::Unknown;
             fx.mark("manager_waits");
             fx.arm(Timer::Term, self.settings.term);
             fx.send(Group::Others, Message::Restarted);
@@ -235,160 +253,176 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
 
     /// Repeats a pending request. It needs a new id, because a grant for the old one may still be in flight.
     fn on_restarted(&mut self, fx: &mut impl Effects<Self>) {
-        if matches!(self.client, ClientState::Waits { .. }) {
+        if matches!(self.client, ClientState::Waiting { .. }) {
             fx.disarm(Timer::Again);
             self.request_id.number += 1;
-            self.ask(fx);
+            self.send_request(fx);
         }
     }
 
     fn on_acquire(&mut self, fx: &mut impl Effects<Self>) {
         if self.client == ClientState::Idle {
             self.request_id.number += 1;
-            self.ask(fx);
+            self.send_request(fx);
         }
     }
 
-    /// From now on the client counts.
-    fn ask(&mut self, fx: &mut impl Effects<Self>) {
-        let asked_ns = fx.monotonic().as_nanos();
-        self.client = ClientState::Waits { asked_ns };
+    /// Sends the current request. The client measures the lease term from this moment.
+    fn send_request(&mut self, fx: &mut impl Effects<Self>) {
+        let requested_ns = fx.monotonic().as_nanos();
+        self.client = ClientState::Waiting { requested_ns };
         fx.send(self.settings.manager, Message::Ask(self.request_id));
     }
 
     fn on_release(&mut self, fx: &mut impl Effects<Self>) {
         match self.client {
             ClientState::Idle if self.settings.checks_owner => return,
-            // Its lease is over, and it does not know better.
+            // Without owner checks, the client sends a release even though its lease has already expired.
             ClientState::Idle => {
                 return fx.send(self.settings.manager, Message::GiveUp(self.request_id));
             }
-            ClientState::Waits { .. } => fx.disarm(Timer::Again),
-            ClientState::Holds { .. } => fx.disarm(Timer::End),
+            ClientState::Waiting { .. } => fx.disarm(Timer::Again),
+            ClientState::Holding { .. } => fx.disarm(Timer::End),
         }
         self.client = ClientState::Idle;
-        // It says so before the manager can know.
-        fx.indicate(Notice::Released);
+        // Indicate the release before the manager can grant the lease to another client.
+        fx.indicate(Indication::Released);
         fx.send(self.settings.manager, Message::GiveUp(self.request_id));
     }
 
     fn on_grant(
         &mut self,
         request_id: RequestId,
-        until: Option<LocalTime>,
+        expires_at: Option<LocalTime>,
         fx: &mut impl Effects<Self>,
     ) {
-        let asked_ns = match self.client {
-            ClientState::Waits { asked_ns } if request_id == self.request_id => asked_ns,
-            ClientState::Holds { .. } if request_id == self.request_id => return,
+        let requested_ns = match self.client {
+            ClientState::Waiting { requested_ns } if request_id == self.request_id => requested_ns,
+            ClientState::Holding { .. } if request_id == self.request_id => return,
             _ => return fx.send(self.settings.manager, Message::GiveUp(request_id)),
         };
         let Settings { term, margin, .. } = self.settings;
-        let left = match until {
-            Some(until) => self.left(until, fx),
+        let remaining = match expires_at {
+            Some(expires_at) => self.remaining_time(expires_at, fx),
             None => {
-                let mine = Span::from_nanos(term.as_nanos() - margin.as_nanos());
-                let end = LocalTime::from_nanos(asked_ns).after(mine);
+                let usable_term = SimDuration::from_nanos(term.as_nanos() - margin.as_nanos());
+                let end = LocalTime::from_nanos(requested_ns).after(usable_term);
                 end.since(fx.monotonic())
             }
         };
-        if left > Span::ZERO {
-            self.client = ClientState::Holds { until };
-            fx.arm(Timer::End, left);
-            fx.indicate(Notice::Acquired);
+        if remaining > SimDuration::ZERO {
+            self.client = ClientState::Holding { expires_at };
+            fx.arm(Timer::End, remaining);
+            fx.indicate(Indication::Acquired);
         } else {
             fx.mark("grant_came_too_late");
             fx.send(self.settings.manager, Message::GiveUp(request_id));
             self.request_id.number += 1;
-            self.ask(fx);
+            self.send_request(fx);
         }
     }
 
-    fn on_turn(&mut self, request_id: RequestId, fx: &mut impl Effects<Self>) {
+    fn on_offer(&mut self, request_id: RequestId, fx: &mut impl Effects<Self>) {
         match self.client {
-            ClientState::Waits { .. } if request_id == self.request_id => self.ask(fx),
-            // It gave up, but the manager heard of the request only afterwards.
+            ClientState::Waiting { .. } if request_id == self.request_id => self.send_request(fx),
+            // The client canceled this request, but the manager received the cancellation before the request.
             _ => fx.send(self.settings.manager, Message::GiveUp(request_id)),
         }
     }
 
-    fn on_full(&mut self, request_id: RequestId, fx: &mut impl Effects<Self>) {
-        if request_id == self.request_id && matches!(self.client, ClientState::Waits { .. }) {
+    fn on_queue_full(&mut self, request_id: RequestId, fx: &mut impl Effects<Self>) {
+        if request_id == self.request_id && matches!(self.client, ClientState::Waiting { .. }) {
             fx.arm(Timer::Again, self.settings.term);
         }
     }
 
-    /// How much of a lease is left by its wall clock.
-    fn left(&self, until: LocalTime, fx: &mut impl Effects<Self>) -> Span {
-        let left = until.since(fx.now()).as_nanos();
-        Span::from_nanos(left.saturating_sub(self.settings.margin.as_nanos()))
+    /// Returns the remaining lease time on the local wall clock, minus the margin.
+    fn remaining_time(&self, expires_at: LocalTime, fx: &mut impl Effects<Self>) -> SimDuration {
+        let remaining = expires_at.since(fx.now()).as_nanos();
+        SimDuration::from_nanos(remaining.saturating_sub(self.settings.margin.as_nanos()))
     }
 
-    fn on_end(&mut self, fx: &mut impl Effects<Self>) {
-        if let ClientState::Holds { until: Some(until) } = self.client {
-            // Somebody may have set the clock back.
-            let left = self.left(until, fx);
-            if left > Span::ZERO {
-                return fx.arm(Timer::End, left);
+    fn on_lease_expired(&mut self, fx: &mut impl Effects<Self>) {
+        if let ClientState::Holding {
+            expires_at: Some(expires_at),
+        } = self.client
+        {
+            // The wall clock may have been set back.
+            let remaining = self.remaining_time(expires_at, fx);
+            if remaining > SimDuration::ZERO {
+                return fx.arm(Timer::End, remaining);
             }
         }
-        // The manager's clock tells it as much: no message.
+        // No message is needed, because the manager's own timer expires the lease.
         self.client = ClientState::Idle;
-        fx.indicate(Notice::Expired);
+        fx.indicate(Indication::Expired);
     }
 }
 
-/// The manager.
+/// Manager role.
 impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
-    fn on_ask(&mut self, from: NodeId, request_id: RequestId, fx: &mut impl Effects<Self>) {
+    fn on_acquire_request(
+        &mut self,
+        from: NodeId,
+        request_id: RequestId,
+        fx: &mut impl Effects<Self>,
+    ) {
         match self.manager.lease {
-            State::Offered(to, known) if to == from && known == request_id => {
+            LeaseState::Offered(to, known) if to == from && known == request_id => {
                 return self.grant(from, request_id, fx);
             }
-            State::Offered(to, known) | State::Granted(to, known) if to == from => {
+            LeaseState::Offered(to, known) | LeaseState::Granted(to, known) if to == from => {
                 if request_id <= known {
                     return;
                 }
-                // Who asks anew has let go of what it had; that message is on its way, or was never sent.
+                // A newer request implies that the client has given up the old one. Its release is in flight, or was
+                // never sent.
                 self.free(fx);
             }
             _ => (),
         }
-        if self.manager.lease == State::Free && self.manager.queue.is_empty() {
+        if self.manager.lease == LeaseState::Free && self.manager.queue.is_empty() {
             return self.grant(from, request_id, fx);
         }
         self.enqueue(from, request_id, fx);
-        self.call_next(fx);
+        self.offer_to_next(fx);
     }
 
-    fn on_give_up(&mut self, from: NodeId, request_id: RequestId, fx: &mut impl Effects<Self>) {
+    fn on_release_request(
+        &mut self,
+        from: NodeId,
+        request_id: RequestId,
+        fx: &mut impl Effects<Self>,
+    ) {
         let checks = self.settings.checks_owner;
-        let is_given_up =
+        let is_released =
             |to: NodeId, known: RequestId| !checks || to == from && known <= request_id;
         self.manager
             .queue
             .retain(|(to, known)| !(*to == from && *known <= request_id));
         match self.manager.lease {
-            State::Offered(to, known) | State::Granted(to, known) if is_given_up(to, known) => {
+            LeaseState::Offered(to, known) | LeaseState::Granted(to, known)
+                if is_released(to, known) =>
+            {
                 self.free(fx);
-                self.call_next(fx);
+                self.offer_to_next(fx);
             }
             _ => (),
         }
     }
 
-    fn on_term(&mut self, fx: &mut impl Effects<Self>) {
-        if matches!(self.manager.lease, State::Granted(..)) {
+    fn on_term_expired(&mut self, fx: &mut impl Effects<Self>) {
+        if matches!(self.manager.lease, LeaseState::Granted(..)) {
             fx.mark("lease_ran_out");
         }
-        self.manager.lease = State::Free;
-        self.call_next(fx);
+        self.manager.lease = LeaseState::Free;
+        self.offer_to_next(fx);
     }
 
     fn grant(&mut self, to: NodeId, request_id: RequestId, fx: &mut impl Effects<Self>) {
-        self.manager.lease = State::Granted(to, request_id);
+        self.manager.lease = LeaseState::Granted(to, request_id);
         fx.arm(Timer::Term, self.settings.term);
-        let grant = match self.settings.by_wall_clock {
+        let grant = match self.settings.use_wall_clock {
             true => Message::GrantUntil(request_id, fx.now().after(self.settings.term)),
             false => Message::Grant(request_id),
         };
@@ -396,7 +430,7 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
     }
 
     fn free(&mut self, fx: &mut impl Effects<Self>) {
-        self.manager.lease = State::Free;
+        self.manager.lease = LeaseState::Free;
         fx.disarm(Timer::Term);
     }
 
@@ -404,7 +438,7 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
         let queue = &mut self.manager.queue;
         if let Some((_, known)) = queue.iter_mut().find(|(to, _)| *to == from) {
             *known = request_id.max(*known);
-        } else if queue.len() < self.settings.queue_max as usize {
+        } else if queue.len() < self.settings.max_queue_length as usize {
             queue.push_back((from, request_id));
         } else {
             fx.mark("lease_queue_full");
@@ -412,13 +446,13 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
         }
     }
 
-    /// If the lease is free, it is kept for the first in the queue, but for no longer than a term.
-    fn call_next(&mut self, fx: &mut impl Effects<Self>) {
-        if self.manager.lease != State::Free {
+    /// If the lease is free, offers it to the first queued client. The offer expires after one term.
+    fn offer_to_next(&mut self, fx: &mut impl Effects<Self>) {
+        if self.manager.lease != LeaseState::Free {
             return;
         }
         if let Some((to, request_id)) = self.manager.queue.pop_front() {
-            self.manager.lease = State::Offered(to, request_id);
+            self.manager.lease = LeaseState::Offered(to, request_id);
             fx.arm(Timer::Term, self.settings.term);
             fx.send(to, Message::Turn(request_id));
         }
@@ -429,25 +463,25 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
 mod tests {
     use super::*;
     use alloc::vec::Vec;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
     type Process = LeaseManager<Perfect>;
     type Fx = Effect<Process>;
 
-    const TERM: Span = Span::from_millis(10);
+    const TERM: SimDuration = SimDuration::from_millis(10);
 
-    /// Process `me` of 3; process 0 is the manager, the term 10 ms and the margin 2 ms.
-    fn rig(me: u32) -> Rig<Process> {
-        let mut rig = Rig::new(LeaseManager::new(Settings {
+    /// Boots process `me` of 3. Process 0 is the manager, the term is 10 ms, and the margin is 2 ms.
+    fn process(me: u32) -> TestHarness<Process> {
+        let mut harness = TestHarness::new(LeaseManager::new(Settings {
             manager: NodeId(0),
             term: TERM,
-            margin: Span::from_millis(2),
-            queue_max: 1,
-            by_wall_clock: false,
+            margin: SimDuration::from_millis(2),
+            max_queue_length: 1,
+            use_wall_clock: false,
             checks_owner: true,
         }));
-        rig.as_node(NodeId(me), 3).boot();
-        rig
+        harness.as_node(NodeId(me), 3).boot();
+        harness
     }
 
     fn request_id(number: u32) -> RequestId {
@@ -462,112 +496,127 @@ mod tests {
         Effect::Request(Transmit { to, msg })
     }
 
-    fn hear(rig: &mut Rig<Process>, from: u32, msg: Message) -> Vec<Fx> {
+    fn receive(harness: &mut TestHarness<Process>, from: u32, msg: Message) -> Vec<Fx> {
         let from = NodeId(from);
-        rig.indication(Arrival { from, msg }).effects()
+        harness.indication(Arrival { from, msg }).effects()
     }
 
     fn term() -> Fx {
         Effect::Arm(Timer::Term, TERM)
     }
 
-    use Demand::{Acquire, Release};
     use Message::{Ask, Full, GiveUp, Grant, Turn};
+    use Request::{Acquire, Release};
 
-    /// The holder's 8 ms began with the request, so 5 are left.
+    /// The client's 8 ms start when it sends the request, so 5 ms remain when the grant arrives.
     #[test]
-    fn a_holder_counts_from_its_request() {
-        let mut client = rig(1);
-        let asked = client.request(Acquire).effects();
-        assert_eq!(asked, [send(0, Ask(request_id(1)))]);
-        assert_eq!(client.request(Acquire).effects(), [], "it has asked");
-        client.wait(Span::from_millis(3));
+    fn client_measures_term_from_request_time() {
+        let mut client = process(1);
+        let requested = client.request(Acquire).effects();
+        assert_eq!(requested, [send(0, Ask(request_id(1)))]);
         assert_eq!(
-            hear(&mut client, 0, Grant(request_id(1))),
+            client.request(Acquire).effects(),
+            [],
+            "a request is already pending"
+        );
+        client.advance(SimDuration::from_millis(3));
+        assert_eq!(
+            receive(&mut client, 0, Grant(request_id(1))),
             [
-                Effect::Arm(Timer::End, Span::from_millis(5)),
-                Effect::Indicate(Notice::Acquired)
+                Effect::Arm(Timer::End, SimDuration::from_millis(5)),
+                Effect::Indicate(Indication::Acquired)
             ]
         );
-        assert_eq!(client.request(Acquire).effects(), [], "it holds");
+        assert_eq!(
+            client.request(Acquire).effects(),
+            [],
+            "the client already holds the lease"
+        );
         let end = client.timer(Timer::End).effects();
-        assert_eq!(end, [Effect::Indicate(Notice::Expired)]);
-        let asked = client.request(Acquire).effects();
-        assert_eq!(asked, [send(0, Ask(request_id(2)))]);
+        assert_eq!(end, [Effect::Indicate(Indication::Expired)]);
+        let requested = client.request(Acquire).effects();
+        assert_eq!(requested, [send(0, Ask(request_id(2)))]);
     }
 
     #[test]
-    fn a_grant_that_comes_too_late_is_worth_nothing() {
-        let mut client = rig(1);
-        client.request(Acquire).wait(Span::from_millis(8)).effects();
-        let again = [send(0, GiveUp(request_id(1))), send(0, Ask(request_id(2)))];
-        assert_eq!(hear(&mut client, 0, Grant(request_id(1))), again);
+    fn client_releases_expired_grant_and_retries() {
+        let mut client = process(1);
+        client
+            .request(Acquire)
+            .advance(SimDuration::from_millis(8))
+            .effects();
+        let retry = [send(0, GiveUp(request_id(1))), send(0, Ask(request_id(2)))];
+        assert_eq!(receive(&mut client, 0, Grant(request_id(1))), retry);
         assert_eq!(client.marks(), ["grant_came_too_late"]);
-        client.wait(Span::from_millis(7));
-        let held = hear(&mut client, 0, Grant(request_id(2)));
-        assert_eq!(held[1], Effect::Indicate(Notice::Acquired));
+        client.advance(SimDuration::from_millis(7));
+        let held = receive(&mut client, 0, Grant(request_id(2)));
+        assert_eq!(held[1], Effect::Indicate(Indication::Acquired));
     }
 
     #[test]
-    fn what_is_no_longer_wanted_is_given_back() {
-        let mut client = rig(1);
-        assert_eq!(client.request(Release).effects(), [], "nothing to release");
+    fn client_releases_grant_for_canceled_request() {
+        let mut client = process(1);
+        assert_eq!(
+            client.request(Release).effects(),
+            [],
+            "an idle client has nothing to release"
+        );
         client.request(Acquire).effects();
         let released = [
             Effect::Disarm(Timer::Again),
-            Effect::Indicate(Notice::Released),
+            Effect::Indicate(Indication::Released),
             send(0, GiveUp(request_id(1))),
         ];
         assert_eq!(client.request(Release).effects(), released);
-        let back = [send(0, GiveUp(request_id(1)))];
-        assert_eq!(hear(&mut client, 0, Grant(request_id(1))), back);
-        assert_eq!(hear(&mut client, 0, Turn(request_id(1))), back);
-        assert_eq!(hear(&mut client, 2, Grant(request_id(1))), []);
+        let release = [send(0, GiveUp(request_id(1)))];
+        assert_eq!(receive(&mut client, 0, Grant(request_id(1))), release);
+        assert_eq!(receive(&mut client, 0, Turn(request_id(1))), release);
+        assert_eq!(receive(&mut client, 2, Grant(request_id(1))), []);
         assert_eq!(client.marks(), ["lease_message_refused"]);
     }
 
     #[test]
-    fn the_manager_grants_to_one_at_a_time() {
-        let mut manager = rig(0);
+    fn manager_grants_lease_to_one_client_at_a_time() {
+        let mut manager = process(0);
         let granted = [term(), send(1, Grant(request_id(1)))];
-        assert_eq!(hear(&mut manager, 1, Ask(request_id(1))), granted);
-        assert_eq!(hear(&mut manager, 2, Ask(request_id(1))), []);
+        assert_eq!(receive(&mut manager, 1, Ask(request_id(1))), granted);
+        assert_eq!(receive(&mut manager, 2, Ask(request_id(1))), []);
         let full = [send(0, Full(request_id(1)))];
-        assert_eq!(hear(&mut manager, 0, Ask(request_id(1))), full);
+        assert_eq!(receive(&mut manager, 0, Ask(request_id(1))), full);
         assert_eq!(manager.marks(), ["lease_queue_full"]);
-        let turn = [term(), send(2, Turn(request_id(1)))];
-        assert_eq!(manager.timer(Timer::Term).effects(), turn);
+        let offer = [term(), send(2, Turn(request_id(1)))];
+        assert_eq!(manager.timer(Timer::Term).effects(), offer);
         assert_eq!(manager.marks(), ["lease_ran_out"]);
         let granted = [term(), send(2, Grant(request_id(1)))];
-        assert_eq!(hear(&mut manager, 2, Ask(request_id(1))), granted);
+        assert_eq!(receive(&mut manager, 2, Ask(request_id(1))), granted);
         let freed = [Effect::Disarm(Timer::Term)];
-        assert_eq!(hear(&mut manager, 2, GiveUp(request_id(1))), freed);
-        assert_eq!(hear(&mut manager, 2, GiveUp(request_id(1))), []);
+        assert_eq!(receive(&mut manager, 2, GiveUp(request_id(1))), freed);
+        assert_eq!(receive(&mut manager, 2, GiveUp(request_id(1))), []);
     }
 
-    /// Messages may overtake each other: what was given up stays given up.
+    /// A new request can arrive before the release of the old one. The late release must then have no effect.
     #[test]
-    fn who_asks_anew_has_let_go() {
-        let mut manager = rig(0);
-        hear(&mut manager, 1, Ask(request_id(1)));
-        hear(&mut manager, 2, Ask(request_id(1)));
-        let turn = [
+    fn newer_request_implicitly_releases_old_lease() {
+        let mut manager = process(0);
+        receive(&mut manager, 1, Ask(request_id(1)));
+        receive(&mut manager, 2, Ask(request_id(1)));
+        let offer = [
             Effect::Disarm(Timer::Term),
             term(),
             send(2, Turn(request_id(1))),
         ];
-        // The queue has room for process 2 alone.
-        let mut others = hear(&mut manager, 1, Ask(request_id(2)));
+        // The queue holds only one client, and process 2 is already in it.
+        let mut others = receive(&mut manager, 1, Ask(request_id(2)));
         assert_eq!(others.remove(1), send(1, Full(request_id(2))));
-        assert_eq!(others, turn);
-        assert_eq!(hear(&mut manager, 1, GiveUp(request_id(1))), []);
+        assert_eq!(others, offer);
+        assert_eq!(receive(&mut manager, 1, GiveUp(request_id(1))), []);
         let granted = [term(), send(2, Grant(request_id(1)))];
-        assert_eq!(hear(&mut manager, 2, Ask(request_id(1))), granted);
+        assert_eq!(receive(&mut manager, 2, Ask(request_id(1))), granted);
     }
 
     #[test]
-    fn a_manager_that_has_crashed_lets_a_term_pass() {
-        let mut manager = rig(0);
+    fn restarted_manager_waits_one_term() {
+        let mut manager = process(0);
         let boot = Boot {
             disk: (),
             incarnation: 1,
@@ -577,9 +626,9 @@ mod tests {
             msg: Message::Restarted,
         });
         assert_eq!(manager.boot_with(boot).effects(), [term(), restarted]);
-        assert_eq!(hear(&mut manager, 1, Ask(request_id(1))), []);
-        let turn = [term(), send(1, Turn(request_id(1)))];
-        assert_eq!(manager.timer(Timer::Term).effects(), turn);
+        assert_eq!(receive(&mut manager, 1, Ask(request_id(1))), []);
+        let offer = [term(), send(1, Turn(request_id(1)))];
+        assert_eq!(manager.timer(Timer::Term).effects(), offer);
         assert_eq!(manager.marks(), ["manager_waits"]);
     }
 }

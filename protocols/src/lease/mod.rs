@@ -1,4 +1,4 @@
-//! Leases: at most one process at a time, for a limited time.
+//! Leases: locks that at most one process holds at a time, and that expire automatically.
 
 mod manager;
 

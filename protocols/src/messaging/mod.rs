@@ -1,21 +1,22 @@
-//! Message-oriented middleware: what a [queue](crate::queue) and a [partitioned log](crate::partitioned_log) have in common.
+//! Message-oriented middleware: the parts shared by the [message queue](crate::queue) and the [partitioned
+//! log](crate::partitioned_log).
 //!
-//! One node is the broker, some are consumers, the others are producers. All tell what becomes of messages through one
-//! [port](Messaging), so that the same promises can be asked of both. Producers are the same, too.
+//! A cluster consists of a broker, consumers and producers. All of them report the progress of messages through the
+//! same [port](Messaging), so the same properties can be checked for queues and logs. Both also use the same producer.
 
-mod handover;
+mod batching;
+mod message;
 mod outbox;
 mod producer;
-mod sending;
 #[cfg(test)]
 mod tests;
 mod transaction;
 mod version;
 
 pub use abstractions::messaging::*;
-pub use handover::{Answer, Handover};
-pub use outbox::{Announce, Entry, Outbox};
-pub use producer::{Producer, ProducerSettings, Unconfirmed};
-pub use transaction::{Keys, Step};
-pub use version::Unknown;
+pub use message::{ConfirmStatus, ProducerMessage};
+pub use outbox::{Outbox, OutboxWrite, PublishStrategy};
+pub use producer::{Producer, ProducerSettings, SendTimer};
+pub use transaction::{LockTable, TransactionMessage};
+pub use version::UnknownVersionPolicy;
 pub(crate) use version::version;

@@ -1,7 +1,8 @@
-//! A producer's own state, and the events that tell of its changes.
+//! The durable state of a producer, including its transactional outbox.
 //!
-//! Source: Richardson 2018 ("Microservices patterns"), section 3.3, for the transactional outbox. A change and its event are two
-//! writes, on two machines. Only if the event is written down together with the change does a crash between the two do no harm.
+//! Source: Richardson 2018 ("Microservices patterns"), section 3.3. Changing state and publishing the corresponding
+//! event are two writes on two machines, so a crash between them leaves the two inconsistent. The outbox pattern avoids
+//! this by persisting the event atomically with the state change.
 
 use alloc::collections::BTreeMap;
 use core::fmt;
@@ -11,124 +12,126 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 
-use super::transaction::Keys;
-use crate::atomic_commit::Outcome;
+use super::transaction::LockTable;
+use crate::atomic_commit::TransactionOutcome;
 
-/// In which order a producer changes its state and tells of it.
+/// A strategy for publishing the event that describes a state change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Announce {
-    /// The event is written down in one write with the change, and published from there until the broker has accepted it.
+pub enum PublishStrategy {
+    /// Transactional outbox: the producer persists the event atomically with the change and publishes it until the
+    /// broker accepts it.
     Outbox,
-    /// It changes its state, and then publishes (a dual write).
+    /// Dual write: the producer changes its state and then publishes the event.
     StateFirst,
-    /// It publishes, and changes its state when the broker has accepted the event (a dual write).
+    /// Dual write: the producer publishes the event and changes its state after the broker has accepted it.
     EventFirst,
-    /// The state is in a database of its own, and that and the broker are participants of a [transaction](super::Step).
+    /// The state lives in a separate database. The database and the broker participate in a [two-phase
+    /// commit](super::TransactionMessage).
     TwoPhaseCommit,
 }
 
-/// The disk of a producer.
+/// The durable state of a producer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Outbox {
-    /// Events that the broker has not accepted, or whose transactions have not ended, by their names.
+    /// Events that the broker has not accepted or whose transactions have not finished, by ID.
     pub events: BTreeMap<MessageId, Publish>,
-    /// The event of the last change.
-    pub last: Option<MessageId>,
-    /// Requests without a reply, by their names.
+    /// Event ID of the most recent state change.
+    pub last_change: Option<MessageId>,
+    /// Requests that are waiting for a reply, by ID.
     pub requests: BTreeMap<MessageId, Publish>,
-    /// What is decided of transactions that have not ended.
-    pub decided: BTreeMap<MessageId, Outcome>,
-    /// The keys of a database.
-    pub keys: Keys,
+    /// Decisions of unfinished transactions.
+    pub decisions: BTreeMap<MessageId, TransactionOutcome>,
+    /// Lock table, used if this process is the database.
+    pub locks: LockTable,
 }
 
-/// What a producer writes.
+/// A disk write of a producer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Entry {
-    /// It has changed its state.
+pub enum OutboxWrite {
+    /// The producer changed its state.
     Changed {
-        /// The name of the event that tells of it.
+        /// ID of the event that describes the change.
         id: MessageId,
-        /// The event, if it is to be published from here.
+        /// The event, if it is to be published from the outbox.
         event: Option<Publish>,
     },
-    /// The broker has accepted this event.
+    /// The broker accepted this event, or its transaction finished.
     Sent(MessageId),
-    /// It has made a request.
+    /// The producer sent a request that expects a reply.
     Requested {
-        /// The name of the request: that of the reply is the same.
+        /// ID of the request, which the reply shares.
         id: MessageId,
-        /// The request.
+        /// Request content.
         request: Publish,
     },
-    /// It has the reply to this request.
+    /// The producer received the reply to this request, or the broker rejected the request.
     Replied(MessageId),
-    /// It begins a transaction.
+    /// The producer started a transaction.
     Begun {
-        /// The name of the event.
+        /// Event ID.
         id: MessageId,
-        /// The event.
+        /// Event content.
         event: Publish,
     },
-    /// This is decided of a transaction that it has begun.
-    Decided(MessageId, Outcome),
-    /// A database has voted to commit a transaction.
+    /// The producer, as coordinator, decided a transaction.
+    Decided(MessageId, TransactionOutcome),
+    /// The database voted to commit a transaction.
     Prepared {
-        /// The name of its event.
+        /// Event ID of the transaction.
         id: MessageId,
-        /// The key that it changes, and locks until then.
+        /// Key that the transaction changes. It stays locked until the decision arrives.
         key: Text,
     },
-    /// A database knows what is decided of a transaction.
-    Ended(MessageId, Outcome),
+    /// The database learned the decision of a transaction.
+    Ended(MessageId, TransactionOutcome),
 }
 
-impl fmt::Display for Entry {
+impl fmt::Display for OutboxWrite {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Entry::Changed { id, event: None } => write!(f, "change {id}"),
-            Entry::Changed { id, .. } => write!(f, "change {id} with its event"),
-            Entry::Sent(id) => write!(f, "{id} sent"),
-            Entry::Requested { id, .. } => write!(f, "request {id}"),
-            Entry::Replied(id) => write!(f, "{id} has its reply"),
-            Entry::Begun { id, .. } => write!(f, "transaction {id}"),
-            Entry::Decided(id, outcome) => write!(f, "transaction {id}: {outcome}"),
-            Entry::Prepared { id, key } => write!(f, "{id} locks {key}"),
-            Entry::Ended(id, outcome) => write!(f, "{id} ended: {outcome}"),
+            OutboxWrite::Changed { id, event: None } => write!(f, "change {id}"),
+            OutboxWrite::Changed { id, .. } => write!(f, "change {id} with its event"),
+            OutboxWrite::Sent(id) => write!(f, "{id} sent"),
+            OutboxWrite::Requested { id, .. } => write!(f, "request {id}"),
+            OutboxWrite::Replied(id) => write!(f, "{id} has its reply"),
+            OutboxWrite::Begun { id, .. } => write!(f, "transaction {id}"),
+            OutboxWrite::Decided(id, outcome) => write!(f, "transaction {id}: {outcome}"),
+            OutboxWrite::Prepared { id, key } => write!(f, "{id} locks {key}"),
+            OutboxWrite::Ended(id, outcome) => write!(f, "{id} ended: {outcome}"),
         }
     }
 }
 
 impl Disk for Outbox {
-    type Write = Entry;
+    type Write = OutboxWrite;
 
-    fn apply(&mut self, entry: Entry) {
+    fn apply(&mut self, entry: OutboxWrite) {
         match entry {
-            Entry::Changed { id, event } => {
-                self.last = Some(id);
+            OutboxWrite::Changed { id, event } => {
+                self.last_change = Some(id);
                 self.events.extend(event.map(|event| (id, event)));
             }
-            Entry::Sent(id) => {
+            OutboxWrite::Sent(id) => {
                 self.events.remove(&id);
-                self.decided.remove(&id);
+                self.decisions.remove(&id);
             }
-            Entry::Requested { id, request } => {
+            OutboxWrite::Requested { id, request } => {
                 self.requests.insert(id, request);
             }
-            Entry::Replied(id) => {
+            OutboxWrite::Replied(id) => {
                 self.requests.remove(&id);
             }
-            Entry::Begun { id, event } => {
+            OutboxWrite::Begun { id, event } => {
                 self.events.insert(id, event);
             }
-            Entry::Decided(id, outcome) => {
-                self.decided.insert(id, outcome);
+            OutboxWrite::Decided(id, outcome) => {
+                self.decisions.insert(id, outcome);
             }
-            Entry::Prepared { id, key } => self.keys.lock(key, id),
-            Entry::Ended(id, outcome) => {
-                self.keys.unlock(id);
-                if outcome == Outcome::Commit {
-                    self.last = Some(id);
+            OutboxWrite::Prepared { id, key } => self.locks.lock(key, id),
+            OutboxWrite::Ended(id, outcome) => {
+                self.locks.unlock(id);
+                if outcome == TransactionOutcome::Commit {
+                    self.last_change = Some(id);
                 }
             }
         }

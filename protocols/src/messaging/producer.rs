@@ -1,107 +1,114 @@
-//! A producer: it sends each message until the broker has answered.
+//! A producer, which retransmits each message until the broker confirms it.
 //!
-//! Source: publisher confirms of RabbitMQ; `acks`, `max.in.flight.requests`, `batch.size` and `linger.ms` of Kafka. Needs fair-loss links.
-//! Cost without failures: 2 messages for each message or batch, two message delays until it knows. Model: crash-recovery.
-//! Where it fails: a producer that crashes has forgotten what was not answered, unless that is in its [`Outbox`]; the broker may have it or
-//! not. If several messages are under way and one is lost, it comes after the others.
+//! Source: RabbitMQ's publisher confirms; Kafka's `acks`, `max.in.flight.requests`, `batch.size` and `linger.ms`.
+//! Requires fair-loss links.
+//!
+//! Cost without failures: 2 messages and two message delays per message or batch.
+//!
+//! Fault model: crash-recovery.
+//!
+//! Limitations: a crash loses all unconfirmed messages that are not in the producer's [`Outbox`], and the broker may or
+//! may not have them. If several messages are in flight and one is lost, its retransmission arrives out of order.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 
-use abstractions::messaging::{Body, Demand, MessageId, Messaging, Producing, Progress, Publish};
+use abstractions::messaging::{
+    MessageBody, MessageEvent, MessageId, Messaging, MessagingRequest, ProducerId, Publish,
+};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 
-use super::handover::Handover;
-use super::outbox::{Announce, Entry, Outbox};
-use super::transaction::{Ballot, Keys};
-use crate::link::Batching;
+use super::message::ProducerMessage;
+use super::outbox::{Outbox, OutboxWrite, PublishStrategy};
+use super::transaction::{LockTable, TransactionState};
+use crate::link::BatchConfig;
 
 /// The settings of a producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ProducerSettings {
-    /// Who takes its messages.
+    /// Broker to publish to.
     pub broker: NodeId,
-    /// Whom it asks as well if that one does not answer.
+    /// Mirror of the broker. Retransmissions go to both.
     pub mirror: Option<NodeId>,
-    /// Does it wait for an answer? If not, it sends each message once, and takes it for accepted. It always does for changes of its own
-    /// state.
-    pub waits: bool,
-    /// How long it waits for an answer before it sends again.
-    pub retry: Span,
-    /// How many messages, or batches, may be under way at once; `None`: any number.
-    pub in_flight: Option<u32>,
-    /// Messages wait for others to go with them; `None`: each goes by itself, at once.
-    pub batching: Option<Batching>,
-    /// How it tells of changes of its own state.
-    pub announce: Announce,
-    /// The database, if changes are made there.
+    /// Whether to wait for publisher confirms. Otherwise the producer sends each message once and treats it as
+    /// accepted. It always waits for confirms of events that describe its state changes.
+    pub await_confirms: bool,
+    /// Time to wait for a confirm before retransmitting.
+    pub retry_interval: SimDuration,
+    /// Maximum number of unconfirmed messages or batches. `None` means unlimited.
+    pub max_in_flight: Option<u32>,
+    /// Batching settings. If `None`, each message is sent immediately.
+    pub batching: Option<BatchConfig>,
+    /// Strategy for publishing the events that describe state changes.
+    pub strategy: PublishStrategy,
+    /// Database that holds the producer's state, for two-phase commit.
     pub database: Option<NodeId>,
-    /// It writes down which requests it has made, and knows their replies after a crash.
-    pub remembers: bool,
-    /// How much there is to say to a consumer that asks about an event.
-    pub answer: Body,
+    /// Whether to persist pending requests, so that the producer can match their replies after a crash.
+    pub persist_requests: bool,
+    /// Size of the response to a consumer that requests the details of a thin event.
+    pub details_size: MessageBody,
 }
 
 impl ProducerSettings {
-    /// Who takes part in a transaction.
+    /// Returns the two participants of a transaction.
     pub(super) fn participants(&self) -> [NodeId; 2] {
         [self.database.unwrap_or(self.broker), self.broker]
     }
 }
 
-/// The timer of this message: it is time to send it, because it has waited for others or for an answer long enough.
+/// The send timer of a message. It fires when the linger time or the retransmission timeout has elapsed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Unconfirmed(pub MessageId);
+pub struct SendTimer(pub MessageId);
 
-impl fmt::Display for Unconfirmed {
+impl fmt::Display for SendTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} not confirmed", self.0)
     }
 }
 
-/// A process that publishes, over links `Q` that also carry what others say, `M`.
+/// A producer, over links with the guarantee `Q`. `M` is the type of the other messages that the links carry.
 ///
-/// It marks `reply_unknown` for a reply to a request of which it does not know, and `broker_message_refused` for what is not for it.
+/// Marks `reply_unknown` for a reply to an unknown request, and `broker_message_refused` for an unexpected message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Producer<M, Q> {
     pub(super) settings: ProducerSettings,
     pub(super) incarnation: u32,
-    /// The number of the next demand.
-    next: u32,
-    /// What the broker has not answered, each batch by the name of its first message.
-    pub(super) open: BTreeMap<MessageId, Vec<(MessageId, Demand)>>,
-    /// What was not sent yet.
-    pub(super) unsent: VecDeque<(MessageId, Demand)>,
-    /// The first of them has waited for others long enough.
-    pub(super) is_due: bool,
-    /// Requests without a reply.
-    pub(super) requests: BTreeSet<MessageId>,
-    /// Its transactions.
-    pub(super) ballots: BTreeMap<MessageId, Ballot>,
-    /// If it is a database: its keys, and changes that wait for one which is locked.
-    pub(super) keys: Keys,
+    /// Sequence number of the next request.
+    next_sequence: u32,
+    /// Batches in flight, keyed by the ID of their first message.
+    pub(super) unconfirmed: BTreeMap<MessageId, Vec<(MessageId, MessagingRequest)>>,
+    /// Requests that have not been sent yet.
+    pub(super) unsent: VecDeque<(MessageId, MessagingRequest)>,
+    /// Whether the linger time of the first unsent request has elapsed.
+    pub(super) linger_elapsed: bool,
+    /// Requests that are waiting for a reply.
+    pub(super) awaiting_reply: BTreeSet<MessageId>,
+    /// Transactions that this producer coordinates.
+    pub(super) transactions: BTreeMap<MessageId, TransactionState>,
+    /// Locked keys, if this node is the database. Changes that wait for a lock are in `blocked`.
+    pub(super) locks: LockTable,
     pub(super) blocked: VecDeque<(MessageId, Text)>,
     link: PhantomData<fn() -> (M, Q)>,
 }
 
 impl<M, Q> Producer<M, Q> {
-    /// A producer that has published nothing.
+    /// Creates a producer with no pending messages.
     #[must_use]
     pub fn new(settings: ProducerSettings) -> Self {
         Producer {
             settings,
             incarnation: 0,
-            next: 0,
-            open: BTreeMap::new(),
+            next_sequence: 0,
+            unconfirmed: BTreeMap::new(),
             unsent: VecDeque::new(),
-            is_due: false,
-            requests: BTreeSet::new(),
-            ballots: BTreeMap::new(),
-            keys: Keys::default(),
+            linger_elapsed: false,
+            awaiting_reply: BTreeSet::new(),
+            transactions: BTreeMap::new(),
+            locks: LockTable::default(),
             blocked: VecDeque::new(),
             link: PhantomData,
         }
@@ -114,55 +121,58 @@ where
     Q: AtLeast<FairLoss>,
 {
     type Offers = Messaging;
-    type Needs = Link<Either<Handover, M>, Q>;
-    type Timer = Unconfirmed;
+    type Needs = Link<Either<ProducerMessage, M>, Q>;
+    type Timer = SendTimer;
     type Disk = Outbox;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => self.on_boot(boot, fx),
-            Event::Request(demand) => self.on_demand(demand, fx),
+            Event::Request(request) => self.on_request(request, fx),
             Event::Indication(Arrival {
                 from,
-                msg: Either::Left(Handover::Confirm { id, answer }),
+                msg: Either::Left(ProducerMessage::Confirm { id, status }),
             }) if self.is_broker(from) => {
                 if from != self.settings.broker {
                     self.settings.mirror = Some(self.settings.broker);
                     self.settings.broker = from;
                 }
-                self.on_answer(id, answer, fx);
+                self.on_confirm(id, status, fx);
             }
             Event::Indication(Arrival {
                 from,
-                msg: Either::Left(Handover::Reply { place, id }),
+                msg: Either::Left(ProducerMessage::Reply { offset, id }),
             }) if self.is_broker(from) => {
                 self.on_reply(id.in_queue(0), fx);
-                fx.send(from, Either::Left(Handover::Taken { place, id }));
+                fx.send(from, Either::Left(ProducerMessage::Taken { offset, id }));
             }
             Event::Indication(Arrival {
                 from,
-                msg: Either::Left(Handover::Ask(id)),
-            }) => fx.send(from, Either::Left(Handover::Tell(id, self.settings.answer))),
+                msg: Either::Left(ProducerMessage::Ask(id)),
+            }) => fx.send(
+                from,
+                Either::Left(ProducerMessage::Tell(id, self.settings.details_size)),
+            ),
             Event::Indication(Arrival {
                 from,
-                msg: Either::Left(Handover::Transaction { id, step }),
+                msg: Either::Left(ProducerMessage::Transaction { id, step }),
             }) => {
                 if self.settings.database == Some(fx.me()) && id.producer.node == from {
-                    self.on_step(id, step, fx);
+                    self.on_coordinator_message(id, step, fx);
                 } else if self.settings.participants().contains(&from) {
-                    self.on_vote(from, id, &step, fx);
+                    self.on_participant_response(from, id, &step, fx);
                 }
             }
             Event::Indication(_) => fx.mark("broker_message_refused"),
-            Event::Timer(Unconfirmed(id)) if self.open.contains_key(&id) => {
+            Event::Timer(SendTimer(id)) if self.unconfirmed.contains_key(&id) => {
                 self.send(id, fx);
-                if let (Some(mirror), Some(msg)) = (self.settings.mirror, self.handover(id)) {
+                if let (Some(mirror), Some(msg)) = (self.settings.mirror, self.build_message(id)) {
                     fx.send(mirror, Either::Left(msg));
                 }
             }
-            Event::Timer(Unconfirmed(_)) => {
-                self.is_due = true;
-                self.send_more(fx);
+            Event::Timer(SendTimer(_)) => {
+                self.linger_elapsed = true;
+                self.send_pending(fx);
             }
         }
     }
@@ -173,85 +183,90 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         node == self.settings.broker || Some(node) == self.settings.mirror
     }
 
-    /// What is in the outbox was not accepted, as far as it knows.
+    /// Restores the persisted state and resends the unconfirmed events and pending requests in the outbox.
     fn on_boot(&mut self, boot: Boot<Outbox>, fx: &mut impl Effects<Self>) {
         self.incarnation = boot.incarnation;
-        // It may have crashed between the write and saying so.
-        if let Some(last) = boot.disk.last {
-            fx.indicate(Progress::Committed(last));
+        // The producer may have crashed after it persisted the change but before it reported the commit.
+        if let Some(last) = boot.disk.last_change {
+            fx.indicate(MessageEvent::Committed(last));
         }
-        self.keys = boot.disk.keys;
-        if self.settings.announce == Announce::TwoPhaseCommit {
-            self.decide_after_crash(&boot.disk.events, &boot.disk.decided, fx);
+        self.locks = boot.disk.locks;
+        if self.settings.strategy == PublishStrategy::TwoPhaseCommit {
+            self.recover_transactions(&boot.disk.events, &boot.disk.decisions, fx);
         }
         if self.settings.database == Some(fx.me()) {
-            self.tell_in_doubt(fx);
+            self.report_in_doubt(fx);
         }
-        self.requests = boot.disk.requests.keys().copied().collect();
+        self.awaiting_reply = boot.disk.requests.keys().copied().collect();
         let events = boot.disk.events.into_iter();
-        let events = events.map(|(id, event)| (id, Demand::Change(event)));
+        let events = events.map(|(id, event)| (id, MessagingRequest::Change(event)));
         let requests = boot.disk.requests.into_iter();
-        let requests = requests.map(|(id, request)| (id, Demand::Publish(request)));
-        let in_order: BTreeMap<MessageId, Demand> = events.chain(requests).collect();
+        let requests = requests.map(|(id, request)| (id, MessagingRequest::Publish(request)));
+        let in_order: BTreeMap<MessageId, MessagingRequest> = events.chain(requests).collect();
         for (id, demand) in in_order {
             self.enqueue(id, demand, fx);
         }
-        self.send_more(fx);
+        self.send_pending(fx);
     }
 
-    fn on_demand(&mut self, demand: Demand, fx: &mut impl Effects<Self>) {
-        let producer = Producing {
+    fn on_request(&mut self, demand: MessagingRequest, fx: &mut impl Effects<Self>) {
+        let producer = ProducerId {
             node: fx.me(),
             incarnation: self.incarnation,
             queue: 0,
         };
-        let number = self.next;
-        self.next += 1;
-        let id = MessageId { producer, number };
-        // Before it writes: whoever crashes behind the write publishes the event in its next life, under this name.
-        if !matches!(demand, Demand::Replay(_)) {
-            fx.indicate(Progress::Published(id));
+        let seq = self.next_sequence;
+        self.next_sequence += 1;
+        let id = MessageId { producer, seq };
+        // Report the ID before the write. If the producer crashes after the write, its next incarnation publishes the
+        // event with this ID.
+        if !matches!(demand, MessagingRequest::Replay(_)) {
+            fx.indicate(MessageEvent::Published(id));
         }
-        if let Demand::Change(event) = &demand {
-            fx.indicate(Progress::Announced(id));
-            match self.settings.announce {
-                Announce::Outbox => Self::change(id, Some(event.clone()), fx),
-                Announce::StateFirst => Self::change(id, None, fx),
-                Announce::EventFirst => (),
-                Announce::TwoPhaseCommit => {
+        if let MessagingRequest::Change(event) = &demand {
+            fx.indicate(MessageEvent::Announced(id));
+            match self.settings.strategy {
+                PublishStrategy::Outbox => Self::commit_change(id, Some(event.clone()), fx),
+                PublishStrategy::StateFirst => Self::commit_change(id, None, fx),
+                PublishStrategy::EventFirst => (),
+                PublishStrategy::TwoPhaseCommit => {
                     let event = event.clone();
-                    fx.persist(Entry::Begun { id, event });
+                    fx.persist(OutboxWrite::Begun { id, event });
                 }
             }
         }
-        if let Demand::Publish(request) = &demand
+        if let MessagingRequest::Publish(request) = &demand
             && request.reply_to().is_some()
         {
-            self.requests.insert(id);
-            if self.settings.remembers {
+            self.awaiting_reply.insert(id);
+            if self.settings.persist_requests {
                 let request = request.clone();
-                fx.persist(Entry::Requested { id, request });
+                fx.persist(OutboxWrite::Requested { id, request });
             }
-            fx.indicate(Progress::Requested(id));
+            fx.indicate(MessageEvent::Requested(id));
         }
         self.enqueue(id, demand, fx);
-        self.send_more(fx);
+        self.send_pending(fx);
     }
 
-    /// A reply that comes again, or to a request that it has forgotten, is of no use.
+    /// Handles a reply. Ignores duplicates and replies to requests that were lost in a crash.
     fn on_reply(&mut self, id: MessageId, fx: &mut impl Effects<Self>) {
-        if !self.requests.remove(&id) {
+        if !self.awaiting_reply.remove(&id) {
             return fx.mark("reply_unknown");
         }
-        fx.indicate(Progress::Replied(id));
-        if self.settings.remembers {
-            fx.persist(Entry::Replied(id));
+        fx.indicate(MessageEvent::Replied(id));
+        if self.settings.persist_requests {
+            fx.persist(OutboxWrite::Replied(id));
         }
     }
 
-    /// Changes its own state, which is on its disk.
-    pub(super) fn change(id: MessageId, event: Option<Publish>, fx: &mut impl Effects<Self>) {
-        fx.persist(Entry::Changed { id, event });
-        fx.indicate(Progress::Committed(id));
+    /// Persists a state change, atomically with its outbox event if there is one, and reports the commit.
+    pub(super) fn commit_change(
+        id: MessageId,
+        event: Option<Publish>,
+        fx: &mut impl Effects<Self>,
+    ) {
+        fx.persist(OutboxWrite::Changed { id, event });
+        fx.indicate(MessageEvent::Committed(id));
     }
 }

@@ -1,193 +1,216 @@
-//! A change and its event in one transaction: the database and the broker commit both, or neither does.
+//! Two-phase commit of a state change and its event: the database and the broker either both commit or both abort.
 //!
-//! Source: two-phase commit as in [`TwoPhase`](crate::atomic_commit::TwoPhase), between the participants of X/Open XA 1991. The producer
-//! coordinates. Needs fair-loss links. Cost without failures: 8 messages a change, and as many writes. Model: crash-recovery with stable storage.
-//! Where it fails: a participant that has voted to commit is in doubt until it hears the decision. While the coordinator is down the
-//! database keeps the key of the change locked, and the broker the event back. Neither can be changed while the other is down.
+//! Source: two-phase commit as in [`TwoPhase`](crate::atomic_commit::TwoPhase), with participants as in X/Open XA 1991.
+//! The producer is the coordinator. Requires fair-loss links.
+//!
+//! Cost without failures: 8 messages and 8 disk writes per change.
+//!
+//! Fault model: crash-recovery with stable storage.
+//!
+//! Limitations: a participant that has voted to commit is in doubt until it receives the decision. While the
+//! coordinator is down, the database keeps the key locked and the broker withholds the event. No change can commit
+//! while either participant is down.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use core::fmt;
 
-use abstractions::messaging::{Demand, MessageId, Producing, Progress, Publish};
+use abstractions::messaging::{MessageEvent, MessageId, MessagingRequest, ProducerId, Publish};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 
-use super::handover::{Answer, Handover};
-use super::outbox::Entry;
+use super::message::{ConfirmStatus, ProducerMessage};
+use super::outbox::OutboxWrite;
 use super::producer::Producer;
-use crate::atomic_commit::Outcome;
-use crate::seen::Seen;
+use crate::atomic_commit::TransactionOutcome;
+use crate::seen::SeenSet;
 
-/// What the coordinator of a transaction and its participants say to each other.
+/// A two-phase commit message between the coordinator and a participant.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Step {
-    /// To a participant: can you commit this change, of which this event tells?
+pub enum TransactionMessage {
+    /// Coordinator to participant: requests a vote on the change that this event describes.
     Prepare(Publish),
-    /// To the coordinator: yes or no.
-    Vote(Outcome),
-    /// To a participant: this is decided.
-    Decision(Outcome),
-    /// To the coordinator: I know it for good.
+    /// Participant to coordinator: the vote.
+    Vote(TransactionOutcome),
+    /// Coordinator to participant: the decision.
+    Decision(TransactionOutcome),
+    /// Participant to coordinator: the decision has been persisted.
     Ack,
 }
 
-impl Step {
-    /// What is displayed of this step of a transaction.
-    pub(super) fn show(&self, id: MessageId, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl TransactionMessage {
+    /// Formats this message of transaction `id` for the trace.
+    pub(super) fn fmt_with_id(&self, id: MessageId, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Step::Prepare(event) => write!(f, "Prepare{{{id} {}}}", event.key),
-            Step::Vote(vote) => write!(f, "Vote{{{id} {vote}}}"),
-            Step::Decision(decision) => write!(f, "Decision{{{id} {decision}}}"),
-            Step::Ack => write!(f, "Ack{{{id}}}"),
+            TransactionMessage::Prepare(event) => write!(f, "Prepare{{{id} {}}}", event.key),
+            TransactionMessage::Vote(vote) => write!(f, "Vote{{{id} {vote}}}"),
+            TransactionMessage::Decision(decision) => write!(f, "Decision{{{id} {decision}}}"),
+            TransactionMessage::Ack => write!(f, "Ack{{{id}}}"),
         }
     }
 }
 
-/// What a coordinator knows of a transaction.
+/// The coordinator's state for one transaction.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Ballot {
-    decision: Option<Outcome>,
-    /// Who has voted to commit; once it is decided, who knows that.
-    answered: BTreeSet<NodeId>,
+pub(super) struct TransactionState {
+    decision: Option<TransactionOutcome>,
+    /// Participants that have voted to commit or, after the decision, have acknowledged it.
+    responded: BTreeSet<NodeId>,
 }
 
-/// The keys of a database, on its disk: a transaction in doubt locks the one that it changes.
+/// The durable lock table of a database. Each in-doubt transaction locks the key that it changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Keys {
-    /// Which transaction has locked a key.
+pub struct LockTable {
+    /// Lock holder of each locked key.
     locked: BTreeMap<Text, MessageId>,
-    /// Transactions of which the decision was known.
-    ended: Seen<Producing>,
+    /// Transactions whose decision the database has applied.
+    ended: SeenSet<ProducerId>,
 }
 
-impl Keys {
-    /// The database votes to commit this change of a key.
+impl LockTable {
+    /// Locks `key` for a transaction that the database votes to commit.
     pub(super) fn lock(&mut self, key: Text, id: MessageId) {
         self.locked.insert(key, id);
     }
 
-    /// It knows the decision.
+    /// Releases the lock of a decided transaction and records that the transaction has ended.
     pub(super) fn unlock(&mut self, id: MessageId) {
         self.locked.retain(|_, holder| *holder != id);
-        self.ended.insert_from(id.producer, id.number);
+        self.ended.insert_from(id.producer, id.seq);
     }
 
     fn has_ended(&self, id: MessageId) -> bool {
-        self.ended.contains_from(id.producer, id.number)
+        self.ended.contains_from(id.producer, id.seq)
     }
 }
 
-/// The coordinator.
+/// The coordinator role.
 impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
-    /// After a crash: what was not decided is aborted, and whatever is decided the participants may not know.
-    pub(super) fn decide_after_crash(
+    /// Restores unfinished transactions after a restart and aborts the undecided ones. Every decision must be resent,
+    /// because the participants may not have received it.
+    pub(super) fn recover_transactions(
         &mut self,
         begun: &BTreeMap<MessageId, Publish>,
-        decided: &BTreeMap<MessageId, Outcome>,
+        decided: &BTreeMap<MessageId, TransactionOutcome>,
         fx: &mut impl Effects<Self>,
     ) {
         for id in begun.keys() {
             let known = decided.get(id).copied();
             if known.is_none() {
-                fx.persist(Entry::Decided(*id, Outcome::Abort));
+                fx.persist(OutboxWrite::Decided(*id, TransactionOutcome::Abort));
             }
-            let ballot = Ballot {
-                decision: Some(known.unwrap_or(Outcome::Abort)),
-                answered: BTreeSet::new(),
+            let transaction = TransactionState {
+                decision: Some(known.unwrap_or(TransactionOutcome::Abort)),
+                responded: BTreeSet::new(),
             };
-            self.ballots.insert(*id, ballot);
+            self.transactions.insert(*id, transaction);
         }
     }
 
-    /// Says the next step of a transaction to the participants that have not answered.
-    pub(super) fn say_step(&mut self, id: MessageId, fx: &mut impl Effects<Self>) {
-        let Some([(_, Demand::Change(event))]) = self.open.get(&id).map(|batch| &batch[..]) else {
+    /// Sends `Prepare` or the decision, depending on the phase, to the participants that have not responded.
+    pub(super) fn send_phase(&mut self, id: MessageId, fx: &mut impl Effects<Self>) {
+        let Some([(_, MessagingRequest::Change(event))]) =
+            self.unconfirmed.get(&id).map(|batch| &batch[..])
+        else {
             return;
         };
-        let ballot = self.ballots.entry(id).or_default();
-        let step = match ballot.decision {
-            Some(decision) => Step::Decision(decision),
-            None => Step::Prepare(event.clone()),
+        let transaction = self.transactions.entry(id).or_default();
+        let step = match transaction.decision {
+            Some(decision) => TransactionMessage::Decision(decision),
+            None => TransactionMessage::Prepare(event.clone()),
         };
         for node in self.settings.participants() {
-            if !ballot.answered.contains(&node) {
+            if !transaction.responded.contains(&node) {
                 let step = step.clone();
-                fx.send(node, Either::Left(Handover::Transaction { id, step }));
+                fx.send(
+                    node,
+                    Either::Left(ProducerMessage::Transaction { id, step }),
+                );
             }
         }
     }
 
-    /// A participant has answered.
-    pub(super) fn on_vote(
+    /// Handles a vote or an acknowledgment from a participant.
+    pub(super) fn on_participant_response(
         &mut self,
         from: NodeId,
         id: MessageId,
-        step: &Step,
+        step: &TransactionMessage,
         fx: &mut impl Effects<Self>,
     ) {
-        let Some(ballot) = self.ballots.get_mut(&id) else {
+        let Some(transaction) = self.transactions.get_mut(&id) else {
             return;
         };
-        match (step, ballot.decision) {
-            (Step::Vote(Outcome::Abort), None) => return self.decide(id, Outcome::Abort, fx),
-            (Step::Vote(Outcome::Commit), None) | (Step::Ack, Some(_)) => {
-                ballot.answered.insert(from);
+        match (step, transaction.decision) {
+            (TransactionMessage::Vote(TransactionOutcome::Abort), None) => {
+                return self.decide(id, TransactionOutcome::Abort, fx);
             }
-            // It comes again.
+            (TransactionMessage::Vote(TransactionOutcome::Commit), None)
+            | (TransactionMessage::Ack, Some(_)) => {
+                transaction.responded.insert(from);
+            }
+            // Ignore duplicate and late responses.
             _ => return,
         }
         let participants = self.settings.participants();
         if !participants
             .into_iter()
-            .all(|node| ballot.answered.contains(&node))
+            .all(|node| transaction.responded.contains(&node))
         {
             return;
         }
-        let Some(decision) = ballot.decision else {
-            return self.decide(id, Outcome::Commit, fx);
+        let Some(decision) = transaction.decision else {
+            return self.decide(id, TransactionOutcome::Commit, fx);
         };
-        self.ballots.remove(&id);
+        self.transactions.remove(&id);
         let answer = match decision {
-            Outcome::Commit => Answer::Accepted,
-            Outcome::Abort => Answer::Refused,
+            TransactionOutcome::Commit => ConfirmStatus::Accepted,
+            TransactionOutcome::Abort => ConfirmStatus::Refused,
         };
-        self.on_answer(id, answer, fx);
+        self.on_confirm(id, answer, fx);
     }
 
-    fn decide(&mut self, id: MessageId, decision: Outcome, fx: &mut impl Effects<Self>) {
-        fx.persist(Entry::Decided(id, decision));
-        let ballot = Ballot {
+    fn decide(&mut self, id: MessageId, decision: TransactionOutcome, fx: &mut impl Effects<Self>) {
+        fx.persist(OutboxWrite::Decided(id, decision));
+        let transaction = TransactionState {
             decision: Some(decision),
-            answered: BTreeSet::new(),
+            responded: BTreeSet::new(),
         };
-        self.ballots.insert(id, ballot);
+        self.transactions.insert(id, transaction);
         self.send(id, fx);
     }
 }
 
-/// The database.
+/// The database role.
 impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
-    /// The coordinator asks, or tells.
-    pub(super) fn on_step(&mut self, id: MessageId, step: Step, fx: &mut impl Effects<Self>) {
+    /// Handles a `Prepare` or `Decision` message from the coordinator.
+    pub(super) fn on_coordinator_message(
+        &mut self,
+        id: MessageId,
+        step: TransactionMessage,
+        fx: &mut impl Effects<Self>,
+    ) {
         match step {
-            Step::Prepare(event) => self.prepare(id, event.key, fx),
-            Step::Decision(decision) => {
-                if !self.keys.has_ended(id) {
-                    self.end(id, decision, fx);
+            TransactionMessage::Prepare(event) => self.prepare(id, event.key, fx),
+            TransactionMessage::Decision(decision) => {
+                if !self.locks.has_ended(id) {
+                    self.apply_decision(id, decision, fx);
                 }
-                Self::reply(id, Step::Ack, fx);
+                Self::reply(id, TransactionMessage::Ack, fx);
             }
-            Step::Vote(_) | Step::Ack => fx.mark("broker_message_refused"),
+            TransactionMessage::Vote(_) | TransactionMessage::Ack => {
+                fx.mark("broker_message_refused")
+            }
         }
     }
 
-    /// Votes to commit, as soon as no other transaction has locked the key.
+    /// Locks `key` and votes to commit. If another transaction holds the lock, the vote is deferred until the lock is
+    /// released.
     fn prepare(&mut self, id: MessageId, key: Text, fx: &mut impl Effects<Self>) {
-        if self.keys.has_ended(id) {
+        if self.locks.has_ended(id) {
             return;
         }
-        match self.keys.locked.get(&key) {
+        match self.locks.locked.get(&key) {
             Some(holder) if *holder != id => {
                 let change = (id, key);
                 if !self.blocked.contains(&change) {
@@ -197,34 +220,39 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
             }
             Some(_) => (),
             None => {
-                self.keys.lock(key.clone(), id);
-                fx.persist(Entry::Prepared { id, key });
-                self.tell_in_doubt(fx);
+                self.locks.lock(key.clone(), id);
+                fx.persist(OutboxWrite::Prepared { id, key });
+                self.report_in_doubt(fx);
             }
         }
-        Self::reply(id, Step::Vote(Outcome::Commit), fx);
+        Self::reply(id, TransactionMessage::Vote(TransactionOutcome::Commit), fx);
     }
 
-    fn end(&mut self, id: MessageId, decision: Outcome, fx: &mut impl Effects<Self>) {
-        self.keys.unlock(id);
-        fx.persist(Entry::Ended(id, decision));
-        if decision == Outcome::Commit {
-            fx.indicate(Progress::Committed(id));
+    fn apply_decision(
+        &mut self,
+        id: MessageId,
+        decision: TransactionOutcome,
+        fx: &mut impl Effects<Self>,
+    ) {
+        self.locks.unlock(id);
+        fx.persist(OutboxWrite::Ended(id, decision));
+        if decision == TransactionOutcome::Commit {
+            fx.indicate(MessageEvent::Committed(id));
         }
-        self.tell_in_doubt(fx);
+        self.report_in_doubt(fx);
         let blocked: VecDeque<_> = core::mem::take(&mut self.blocked);
         for (other, key) in blocked {
             self.prepare(other, key, fx);
         }
     }
 
-    fn reply(id: MessageId, step: Step, fx: &mut impl Effects<Self>) {
-        let msg = Handover::Transaction { id, step };
+    fn reply(id: MessageId, step: TransactionMessage, fx: &mut impl Effects<Self>) {
+        let msg = ProducerMessage::Transaction { id, step };
         fx.send(id.producer.node, Either::Left(msg));
     }
 
-    pub(super) fn tell_in_doubt(&self, fx: &mut impl Effects<Self>) {
-        fx.level("in_doubt", self.keys.locked.len() as u64);
+    pub(super) fn report_in_doubt(&self, fx: &mut impl Effects<Self>) {
+        fx.gauge("in_doubt", self.locks.locked.len() as u64);
     }
 }
 
@@ -232,11 +260,11 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
 mod tests {
     use alloc::vec::Vec;
 
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
     use super::*;
-    use crate::messaging::{Announce, Body, Outbox, ProducerSettings};
-    use Outcome::{Abort, Commit};
+    use crate::messaging::{MessageBody, Outbox, ProducerSettings, PublishStrategy};
+    use TransactionOutcome::{Abort, Commit};
 
     type P = Producer<u8, FairLoss>;
 
@@ -244,102 +272,143 @@ mod tests {
     const BROKER: NodeId = NodeId(1);
     const DATABASE: NodeId = NodeId(2);
 
-    /// The process `me` of three, with this on its disk.
-    fn process(me: NodeId, disk: Outbox) -> (Rig<P>, Vec<Effect<P>>) {
-        let mut rig = Rig::new(P::new(ProducerSettings {
+    /// Boots node `me` of a three-node cluster from `disk`. Returns the harness and the effects of the boot.
+    fn process(me: NodeId, disk: Outbox) -> (TestHarness<P>, Vec<Effect<P>>) {
+        let mut harness = TestHarness::new(P::new(ProducerSettings {
             broker: BROKER,
             mirror: None,
-            waits: true,
-            retry: Span::from_millis(100),
-            in_flight: None,
+            await_confirms: true,
+            retry_interval: SimDuration::from_millis(100),
+            max_in_flight: None,
             batching: None,
-            announce: Announce::TwoPhaseCommit,
+            strategy: PublishStrategy::TwoPhaseCommit,
             database: Some(DATABASE),
-            remembers: true,
-            answer: Body(0),
+            persist_requests: true,
+            details_size: MessageBody(0),
         }));
         let incarnation = u32::from(disk != Outbox::default());
-        rig.as_node(me, 3);
-        let effects = rig.boot_with(Boot { disk, incarnation }).effects();
-        (rig, effects)
+        harness.as_node(me, 3);
+        let effects = harness.boot_with(Boot { disk, incarnation }).effects();
+        (harness, effects)
     }
 
     const fn id(number: u32) -> MessageId {
-        MessageId::first_life(PRODUCER, number)
+        MessageId::in_first_incarnation(PRODUCER, number)
     }
 
-    fn hears(rig: &mut Rig<P>, from: NodeId, number: u32, step: Step) -> Vec<Effect<P>> {
+    fn receive(
+        harness: &mut TestHarness<P>,
+        from: NodeId,
+        number: u32,
+        step: TransactionMessage,
+    ) -> Vec<Effect<P>> {
         let id = id(number);
-        let msg = Either::Left(Handover::Transaction { id, step });
-        rig.indication(Arrival { from, msg }).effects()
+        let msg = Either::Left(ProducerMessage::Transaction { id, step });
+        harness.indication(Arrival { from, msg }).effects()
     }
 
-    /// What is said to whom.
-    fn said(effects: &[Effect<P>]) -> Vec<(NodeId, Step)> {
-        let said = |effect: &Effect<P>| match effect {
+    /// Returns the two-phase commit messages in `effects`, with their receivers.
+    fn sent_steps(effects: &[Effect<P>]) -> Vec<(NodeId, TransactionMessage)> {
+        let as_sent = |effect: &Effect<P>| match effect {
             Effect::Request(Transmit {
                 to: Group::One(to),
-                msg: Either::Left(Handover::Transaction { step, .. }),
+                msg: Either::Left(ProducerMessage::Transaction { step, .. }),
             }) => Some((*to, step.clone())),
             _ => None,
         };
-        effects.iter().filter_map(said).collect()
+        effects.iter().filter_map(as_sent).collect()
     }
 
-    fn to_both(step: &Step) -> [(NodeId, Step); 2] {
+    fn to_both(step: &TransactionMessage) -> [(NodeId, TransactionMessage); 2] {
         [DATABASE, BROKER].map(|node| (node, step.clone()))
     }
 
     #[test]
-    fn a_change_is_committed_if_both_agree_and_done_when_both_know() {
-        let event = Publish::about("ann");
+    fn commits_on_unanimous_vote_and_finishes_after_both_acks() {
+        let event = Publish::with_key("ann");
         for (vote, answer) in [
-            (Commit, Progress::Accepted(id(0))),
-            (Abort, Progress::Refused(id(0))),
+            (Commit, MessageEvent::Accepted(id(0))),
+            (Abort, MessageEvent::Refused(id(0))),
         ] {
-            let (mut rig, _) = process(PRODUCER, Outbox::default());
-            let asked = rig.request(Demand::Change(event.clone())).effects();
-            assert_eq!(said(&asked), to_both(&Step::Prepare(event.clone())));
-            assert_eq!(hears(&mut rig, DATABASE, 0, Step::Vote(Commit)), []);
-            let decided = hears(&mut rig, BROKER, 0, Step::Vote(vote));
-            assert_eq!(decided[0], Effect::Persist(Entry::Decided(id(0), vote)));
-            assert_eq!(said(&decided), to_both(&Step::Decision(vote)));
-            assert_eq!(hears(&mut rig, BROKER, 0, Step::Ack), []);
-            let done = hears(&mut rig, DATABASE, 0, Step::Ack);
+            let (mut harness, _) = process(PRODUCER, Outbox::default());
+            let requested = harness
+                .request(MessagingRequest::Change(event.clone()))
+                .effects();
+            assert_eq!(
+                sent_steps(&requested),
+                to_both(&TransactionMessage::Prepare(event.clone()))
+            );
+            assert_eq!(
+                receive(&mut harness, DATABASE, 0, TransactionMessage::Vote(Commit)),
+                []
+            );
+            let decided = receive(&mut harness, BROKER, 0, TransactionMessage::Vote(vote));
+            assert_eq!(
+                decided[0],
+                Effect::Persist(OutboxWrite::Decided(id(0), vote))
+            );
+            assert_eq!(
+                sent_steps(&decided),
+                to_both(&TransactionMessage::Decision(vote))
+            );
+            assert_eq!(
+                receive(&mut harness, BROKER, 0, TransactionMessage::Ack),
+                []
+            );
+            let done = receive(&mut harness, DATABASE, 0, TransactionMessage::Ack);
             assert!(done.contains(&Effect::Indicate(answer)));
         }
     }
 
     #[test]
-    fn what_was_not_decided_before_a_crash_is_aborted() {
+    fn undecided_transaction_aborts_after_restart() {
         for decided in [None, Some(Commit)] {
-            let (mut disk, event) = (Outbox::default(), Publish::about("ann"));
-            disk.apply(Entry::Begun { id: id(0), event });
+            let (mut disk, event) = (Outbox::default(), Publish::with_key("ann"));
+            disk.apply(OutboxWrite::Begun { id: id(0), event });
             if let Some(decision) = decided {
-                disk.apply(Entry::Decided(id(0), decision));
+                disk.apply(OutboxWrite::Decided(id(0), decision));
             }
             let (_, effects) = process(PRODUCER, disk);
             let decision = decided.unwrap_or(Abort);
-            assert_eq!(said(&effects), to_both(&Step::Decision(decision)));
+            assert_eq!(
+                sent_steps(&effects),
+                to_both(&TransactionMessage::Decision(decision))
+            );
         }
     }
 
-    /// The second change of a key waits until the database knows what becomes of the first, also if it crashes in between.
+    /// A second change to a key blocks until the first transaction is decided, even if the database restarts in
+    /// between.
     #[test]
-    fn a_database_locks_the_key_of_a_change_in_doubt() {
-        let prepare = || Step::Prepare(Publish::about("ann"));
-        let (mut rig, _) = process(DATABASE, Outbox::default());
-        let yes = [(PRODUCER, Step::Vote(Commit))];
-        assert_eq!(said(&hears(&mut rig, PRODUCER, 0, prepare())), yes);
-        assert_eq!(hears(&mut rig, PRODUCER, 1, prepare()), []);
-        let told = hears(&mut rig, PRODUCER, 0, Step::Decision(Commit));
-        assert!(told.contains(&Effect::Indicate(Progress::Committed(id(0)))));
-        assert_eq!(said(&told), [yes[0].clone(), (PRODUCER, Step::Ack)]);
-        assert_eq!(hears(&mut rig, PRODUCER, 0, prepare()), [], "an old copy");
+    fn database_locks_key_of_in_doubt_transaction() {
+        let prepare = || TransactionMessage::Prepare(Publish::with_key("ann"));
+        let (mut harness, _) = process(DATABASE, Outbox::default());
+        let yes = [(PRODUCER, TransactionMessage::Vote(Commit))];
+        assert_eq!(
+            sent_steps(&receive(&mut harness, PRODUCER, 0, prepare())),
+            yes
+        );
+        assert_eq!(receive(&mut harness, PRODUCER, 1, prepare()), []);
+        let decided = receive(
+            &mut harness,
+            PRODUCER,
+            0,
+            TransactionMessage::Decision(Commit),
+        );
+        assert!(decided.contains(&Effect::Indicate(MessageEvent::Committed(id(0)))));
+        assert_eq!(
+            sent_steps(&decided),
+            [yes[0].clone(), (PRODUCER, TransactionMessage::Ack)]
+        );
+        assert_eq!(
+            receive(&mut harness, PRODUCER, 0, prepare()),
+            [],
+            "a stale Prepare is ignored"
+        );
         let mut disk = Outbox::default();
         let (id, key) = (id(0), Text::from("ann"));
-        disk.apply(Entry::Prepared { id, key });
-        let (mut rig, _) = process(DATABASE, disk);
-        assert_eq!(hears(&mut rig, PRODUCER, 1, prepare()), []);
+        disk.apply(OutboxWrite::Prepared { id, key });
+        let (mut harness, _) = process(DATABASE, disk);
+        assert_eq!(receive(&mut harness, PRODUCER, 1, prepare()), []);
     }
 }

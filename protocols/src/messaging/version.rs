@@ -1,22 +1,23 @@
-//! Versions of messages: an old release of a consumer does not know what a new release of a producer says.
+//! Message versions and forward compatibility: an old consumer release may not understand messages from a newer
+//! producer.
 //!
-//! Source: Kleppmann 2017, chapter 4 (forward compatibility). A message says its version in a header, `version=2`; one that has none is of
-//! the first version. A consumer is of the first release when it starts, and of the next one each time that it starts again.
+//! Source: Kleppmann 2017, chapter 4. A message carries its version in a header such as `version=2`. The default is
+//! version 1. A consumer starts at release 1, and each restart upgrades it to the next release.
 
 use abstractions::messaging::{Publish, split_header};
 
-/// What a consumer does with a message of a version that it does not know.
+/// The reaction of a consumer to a message with an unknown version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Unknown {
-    /// It takes it for done.
+pub enum UnknownVersionPolicy {
+    /// The consumer acknowledges the message without processing it.
     Drop,
-    /// Its attempt to process it fails: the broker of a queue makes it a dead letter after some of these.
+    /// The processing attempt fails. A queue broker dead-letters the message after the maximum number of attempts.
     Fail,
-    /// It does nothing more until it is started again.
+    /// The consumer stops until it is restarted.
     Stop,
 }
 
-/// The version of a message.
+/// Returns the version of a message.
 pub(crate) fn version(publish: &Publish) -> u32 {
     let headers = publish.properties.iter().flat_map(|it| &it.headers);
     let mut versions = headers.filter_map(|header| match split_header(header) {

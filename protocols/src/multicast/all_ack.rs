@@ -1,40 +1,45 @@
-//! All-ack uniform reliable broadcast: relay what you see for the first time, deliver once everybody alive has relayed it.
+//! All-Ack Uniform Reliable Broadcast. A process relays each new message and delivers it once every process that has
+//! not crashed has relayed it.
 //!
-//! Source: Cachin, Guerraoui, Rodrigues, Alg. 3.4. Needs best-effort broadcast beside a perfect failure detector, offers
-//! uniform reliable (URB1 to URB4). Cost: N(N−1) messages a cast (N² with the copies to oneself), heartbeats aside; two
-//! message delays if nobody fails, and as long as it takes to detect a crash if somebody does. Model: fail-stop, any number
-//! of crashes.
-//! Where it fails: if correct processes are suspected, nobody waits for them: a process that wrongly suspects all others
-//! delivers alone, and if it then crashes before its copies arrive, nobody else does (URB4 fails). If a crash is never
-//! detected, nobody delivers (URB1 fails).
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.4. Uses best-effort broadcast and a perfect failure detector.
+//! Implements uniform reliable broadcast (URB1 to URB4).
+//!
+//! Cost: N(N−1) messages per broadcast (N² including messages to self), plus heartbeats. Delivery takes two message
+//! delays without failures. A crash delays delivery until the crash is detected.
+//!
+//! Model: fail-stop, any number of crashes.
+//!
+//! Limitations: the algorithm does not wait for suspected processes. A process that falsely suspects all others
+//! delivers alone. If it then crashes before its messages arrive, no other process delivers, which violates URB4. If a
+//! crash is never detected, no process delivers, which violates URB1.
 
 use alloc::collections::BTreeSet;
 use core::marker::PhantomData;
 
-use abstractions::multicast::{BestEffort, Cast, Deliver, Multicast, Uniform};
+use abstractions::multicast::{BestEffort, Broadcast, Deliver, Multicast, Uniform};
 use sim_core::kernel::prelude::*;
 
-use super::awaited::Awaited;
-use super::eager::Stamped;
-use crate::detector::{Accurate, Detector, Opinion};
+use super::ack_tracker::AckTracker;
+use super::eager::DataMessage;
+use crate::detector::{Accurate, Detector, DetectorEvent};
 
-/// One node.
+/// The all-ack uniform reliable broadcast layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct AllAck<P, G> {
-    awaited: Awaited<P>,
-    /// Who has crashed; everybody else is waited for.
+    acks: AckTracker<P>,
+    /// Processes detected as crashed. Delivery requires an acknowledgment from all others.
     crashed: BTreeSet<NodeId>,
-    below: PhantomData<fn() -> G>,
+    lower_guarantee: PhantomData<fn() -> G>,
 }
 
 impl<P: Payload, G> AllAck<P, G> {
-    /// A node that has seen nothing.
+    /// Creates the layer with no pending messages.
     #[must_use]
     pub const fn new() -> Self {
         AllAck {
-            awaited: Awaited::new(),
+            acks: AckTracker::new(),
             crashed: BTreeSet::new(),
-            below: PhantomData,
+            lower_guarantee: PhantomData,
         }
     }
 }
@@ -47,41 +52,43 @@ impl<P: Payload, G> Default for AllAck<P, G> {
 
 impl<P: Payload, G: AtLeast<BestEffort>> Protocol for AllAck<P, G> {
     type Offers = Multicast<P, Uniform>;
-    type Needs = EitherPort<Multicast<Stamped<P>, G>, Detector<Accurate>>;
+    type Needs = EitherPort<Multicast<DataMessage<P>, G>, Detector<Accurate>>;
     type Timer = Never;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Cast(payload)) => {
-                let copy = self.awaited.cast(fx.me(), payload);
-                fx.request(Either::Left(Cast(copy)));
+            Event::Request(Broadcast(payload)) => {
+                let data = self.acks.broadcast(fx.me(), payload);
+                fx.request(Either::Left(Broadcast(data)));
             }
             Event::Indication(Either::Left(Deliver {
                 origin: from,
-                payload: copy,
-            })) => self.on_copy(from, copy, fx),
-            Event::Indication(Either::Right(Opinion::Suspect(node))) => self.on_crash(node, fx),
-            // A perfect detector never takes back what it said.
-            Event::Indication(Either::Right(Opinion::Restore(_))) => (),
+                payload: data,
+            })) => self.on_data(from, data, fx),
+            Event::Indication(Either::Right(DetectorEvent::Suspect(node))) => {
+                self.on_crash(node, fx)
+            }
+            // A perfect failure detector never revokes a suspicion.
+            Event::Indication(Either::Right(DetectorEvent::Restore(_))) => (),
             Event::Timer(never) => match never {},
         }
     }
 }
 
 impl<P: Payload, G: AtLeast<BestEffort>> AllAck<P, G> {
-    fn on_copy(&mut self, from: NodeId, copy: Stamped<P>, fx: &mut impl Effects<Self>) {
-        let id = copy.id;
-        if self.awaited.acknowledge(from, &copy) {
-            fx.request(Either::Left(Cast(copy)));
+    fn on_data(&mut self, from: NodeId, data: DataMessage<P>, fx: &mut impl Effects<Self>) {
+        let id = data.id;
+        if self.acks.acknowledge(from, &data) {
+            fx.request(Either::Left(Broadcast(data)));
         }
         self.deliver_if_all_acked(id, fx);
     }
 
     fn on_crash(&mut self, node: NodeId, fx: &mut impl Effects<Self>) {
         self.crashed.insert(node);
-        for id in self.awaited.waiting() {
+        for id in self.acks.pending_ids() {
             self.deliver_if_all_acked(id, fx);
         }
     }
@@ -89,13 +96,13 @@ impl<P: Payload, G: AtLeast<BestEffort>> AllAck<P, G> {
     fn deliver_if_all_acked(&mut self, id: MsgId, fx: &mut impl Effects<Self>) {
         let nodes = fx.nodes();
         let crashed = &self.crashed;
-        let all = |acked: &BTreeSet<NodeId>| {
-            let mut awaited = (0..nodes)
+        let all_acked = |acked: &BTreeSet<NodeId>| {
+            let mut correct = (0..nodes)
                 .map(NodeId)
                 .filter(|node| !crashed.contains(node));
-            awaited.all(|node| acked.contains(&node))
+            correct.all(|node| acked.contains(&node))
         };
-        if let Some(delivery) = self.awaited.settle(id, all) {
+        if let Some(delivery) = self.acks.try_deliver(id, all_acked) {
             fx.indicate(delivery);
         }
     }
@@ -104,12 +111,12 @@ impl<P: Payload, G: AtLeast<BestEffort>> AllAck<P, G> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
     type Layer = AllAck<u8, BestEffort>;
 
-    fn copy(origin: u32) -> Stamped<u8> {
-        Stamped {
+    fn message(origin: u32) -> DataMessage<u8> {
+        DataMessage {
             id: MsgId {
                 origin: NodeId(origin),
                 seq: 0,
@@ -118,17 +125,17 @@ mod tests {
         }
     }
 
-    type Said = Either<Deliver<Stamped<u8>>, Opinion>;
+    type LowerIndication = Either<Deliver<DataMessage<u8>>, DetectorEvent>;
 
-    fn from(from: u32, copy: Stamped<u8>) -> Said {
+    fn from(from: u32, data: DataMessage<u8>) -> LowerIndication {
         Either::Left(Deliver {
             origin: NodeId(from),
-            payload: copy,
+            payload: data,
         })
     }
 
-    fn crash(node: u32) -> Said {
-        Either::Right(Opinion::Suspect(NodeId(node)))
+    fn crash(node: u32) -> LowerIndication {
+        Either::Right(DetectorEvent::Suspect(NodeId(node)))
     }
 
     fn delivers(origin: u32) -> Effect<Layer> {
@@ -138,33 +145,41 @@ mod tests {
         })
     }
 
-    fn relays(copy: Stamped<u8>) -> Effect<Layer> {
-        Effect::Request(Either::Left(Cast(copy)))
+    fn relays(data: DataMessage<u8>) -> Effect<Layer> {
+        Effect::Request(Either::Left(Broadcast(data)))
     }
 
     #[test]
-    fn delivers_when_everybody_has_relayed() {
-        let mut rig = Rig::new(Layer::new());
-        let first = rig.indication(from(1, copy(1))).effects();
-        assert_eq!(first, [relays(copy(1))]);
-        assert_eq!(rig.indication(from(0, copy(1))).effects(), []);
-        assert_eq!(rig.indication(from(2, copy(1))).effects(), [delivers(1)]);
-        assert_eq!(rig.indication(from(2, copy(1))).effects(), []);
+    fn delivers_after_all_processes_relay() {
+        let mut harness = TestHarness::new(Layer::new());
+        let first = harness.indication(from(1, message(1))).effects();
+        assert_eq!(first, [relays(message(1))]);
+        assert_eq!(harness.indication(from(0, message(1))).effects(), []);
+        assert_eq!(
+            harness.indication(from(2, message(1))).effects(),
+            [delivers(1)]
+        );
+        assert_eq!(harness.indication(from(2, message(1))).effects(), []);
     }
 
-    /// URB1 Validity: the dead are not waited for, whether they were detected before or after.
+    /// URB1 Validity: delivery does not wait for a crashed process, whether the crash is detected before or after the
+    /// message arrives.
     #[test]
-    fn a_detected_crash_releases_what_waited_for_it() {
-        let mut rig = Rig::new(Layer::new());
-        rig.request(Cast(7)).effects();
-        rig.indication(from(0, copy(0)))
-            .indication(from(1, copy(0)));
-        assert_eq!(rig.effects(), []);
-        assert_eq!(rig.indication(crash(2)).effects(), [delivers(0)]);
+    fn crash_detection_unblocks_pending_messages() {
+        let mut harness = TestHarness::new(Layer::new());
+        harness.request(Broadcast(7)).effects();
+        harness
+            .indication(from(0, message(0)))
+            .indication(from(1, message(0)));
+        assert_eq!(harness.effects(), []);
+        assert_eq!(harness.indication(crash(2)).effects(), [delivers(0)]);
 
-        rig.indication(from(1, copy(1)));
-        assert_eq!(rig.effects(), [relays(copy(1))]);
-        assert_eq!(rig.indication(from(0, copy(1))).effects(), [delivers(1)]);
-        assert_eq!(rig.layer.awaited.waiting(), []);
+        harness.indication(from(1, message(1)));
+        assert_eq!(harness.effects(), [relays(message(1))]);
+        assert_eq!(
+            harness.indication(from(0, message(1))).effects(),
+            [delivers(1)]
+        );
+        assert_eq!(harness.layer.acks.pending_ids(), []);
     }
 }

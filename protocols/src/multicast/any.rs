@@ -1,8 +1,9 @@
-//! A multicast of a kind that is chosen at run time: one type for all kinds, so that a layer above is compiled once.
+//! A broadcast layer whose algorithm is selected at run time. One type covers all algorithms, so the layer above is
+//! compiled only once.
 //!
-//! Its cost and its faults are those of the chosen kind. Nobody checks that the kind keeps the guarantee that the type offers, as
-//! with a [link that is chosen](crate::link::AnyLink): whoever puts an order that needs a reliable multicast on a best-effort one
-//! can see what goes wrong.
+//! Cost and fault model are those of the selected algorithm. As with [`AnyLink`](crate::link::AnyLink), there is no
+//! check that the algorithm provides the guarantee that the type declares. This lets users run an ordering layer that
+//! requires reliable broadcast over best-effort broadcast and observe the violations.
 
 use core::convert::identity;
 use core::marker::PhantomData;
@@ -11,24 +12,25 @@ use abstractions::multicast::{BestEffort, Multicast, Reliable, Uniform};
 use sim_core::kernel::prelude::*;
 
 use super::basic::Basic;
-use super::eager::{Eager, Originator, Relaying, Stamped};
+use super::eager::{DataMessage, Eager, Originator, Relaying};
 use super::majority_ack::MajorityAck;
 
-/// A kind of multicast.
+/// The broadcast algorithm that an [`AnyMulticast`] runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum MulticastKind {
-    /// Sends to everybody, once.
+    /// Best-effort broadcast: sends each message once to every process.
     BestEffort,
-    /// Relays every first copy.
+    /// Eager reliable broadcast: relays each message on first receipt.
     Eager,
-    /// Relays every first copy, and delivers what a majority has relayed.
+    /// Majority-ack uniform reliable broadcast: relays each message on first receipt and delivers it once a majority
+    /// has relayed it.
     MajorityAck,
 }
 
-/// What [`AnyMulticast`] sends over its links: the payload alone, or with the id of its message.
-pub type AnyMulticastMessage<P> = Either<P, Stamped<P>>;
+/// The wire message of [`AnyMulticast`]: either a bare payload or a payload with a message ID.
+pub type AnyMulticastMessage<P> = Either<P, DataMessage<P>>;
 
-/// One process of a multicast of any kind, which offers the guarantee `G`.
+/// A broadcast layer that runs any [`MulticastKind`] and declares the guarantee `G`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct AnyMulticast<P, G> {
     multicast: Inner<P>,
@@ -36,8 +38,8 @@ pub struct AnyMulticast<P, G> {
 }
 
 type BasicStack<P> = Basic<P, Perfect>;
-type MajorityAckStack<P> = Stack<MajorityAck<P, BestEffort>, Basic<Stamped<P>, Perfect>>;
-type EagerStack<P> = Stack<Eager<P>, Basic<Stamped<P>, Perfect>>;
+type MajorityAckStack<P> = Stack<MajorityAck<P, BestEffort>, Basic<DataMessage<P>, Perfect>>;
+type EagerStack<P> = Stack<Eager<P>, Basic<DataMessage<P>, Perfect>>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Inner<P> {
@@ -47,7 +49,7 @@ enum Inner<P> {
 }
 
 impl<P: Payload, G: Guarantee> AnyMulticast<P, G> {
-    /// A process that has cast and seen nothing.
+    /// Creates a layer that runs the given algorithm.
     #[must_use]
     pub fn new(kind: MulticastKind) -> Self {
         let multicast = match kind {
@@ -72,31 +74,32 @@ impl<P: Payload, G: Guarantee> Protocol for AnyMulticast<P, G> {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match &mut self.multicast {
-            Inner::BestEffort(basic) => pass(basic, event, fx),
-            Inner::Eager(eager) => pass(eager, event, fx),
-            Inner::MajorityAck(majority) => pass(majority, event, fx),
+            Inner::BestEffort(basic) => dispatch(basic, event, fx),
+            Inner::Eager(eager) => dispatch(eager, event, fx),
+            Inner::MajorityAck(majority) => dispatch(majority, event, fx),
         }
     }
 }
 
-/// A kind of multicast that [`AnyMulticast`] can be, and how its types fit into those of [`AnyMulticast`].
-trait Alternative<P: Payload>:
+/// An algorithm that [`AnyMulticast`] can run, with conversions to and from the shared wire message.
+trait Algorithm<P: Payload>:
     Protocol<Offers = Multicast<P, Self::Offered>, Needs = Link<Self::Message, Perfect>>
 {
-    /// The guarantee that it offers itself.
+    /// The guarantee that the algorithm actually provides.
     type Offered: Guarantee;
-    /// What it sends over its links.
+    /// The algorithm's own wire message.
     type Message: Payload;
 
     fn wrap(copy: Self::Message) -> AnyMulticastMessage<P>;
-    /// `None` if the copy is of another kind of multicast.
+    /// Returns `None` if the message belongs to a different algorithm.
     fn unwrap(copy: AnyMulticastMessage<P>) -> Option<Self::Message>;
 }
 
-/// `multicast, guarantee, copy on a side`.
+/// Implements [`Algorithm`]. The arguments are the stack type, its guarantee, its message type and the `Either` variant
+/// that wraps the message.
 macro_rules! alternative {
     ($multicast:ty, $is:ty, $copy:ty, $side:path) => {
-        impl<P: Payload> Alternative<P> for $multicast {
+        impl<P: Payload> Algorithm<P> for $multicast {
             type Offered = $is;
             type Message = $copy;
 
@@ -115,27 +118,27 @@ macro_rules! alternative {
 }
 
 alternative!(BasicStack<P>, BestEffort, P, Either::Left);
-alternative!(EagerStack<P>, Reliable, Stamped<P>, Either::Right);
-alternative!(MajorityAckStack<P>, Uniform, Stamped<P>, Either::Right);
+alternative!(EagerStack<P>, Reliable, DataMessage<P>, Either::Right);
+alternative!(MajorityAckStack<P>, Uniform, DataMessage<P>, Either::Right);
 
-/// Hands an event to the multicast inside.
-fn pass<P: Payload, G: Guarantee, M: Alternative<P>>(
+/// Dispatches an event to the selected algorithm.
+fn dispatch<P: Payload, G: Guarantee, M: Algorithm<P>>(
     multicast: &mut M,
     event: Event<AnyMulticast<P, G>>,
     fx: &mut impl Effects<AnyMulticast<P, G>>,
 ) {
     let copy = |arrival: Arrival<_>| arrival.filter_map(M::unwrap);
     match event.filter_map(|()| M::Disk::default(), Some, copy, |never| match never {}) {
-        Some(event) => multicast.on(event, &mut fx.through(outer)),
+        Some(event) => multicast.on(event, &mut fx.map_effects(lift_effect)),
         None => fx.mark("multicast_misplaced"),
     }
 }
 
-/// An effect of the multicast inside is one of [`AnyMulticast`].
-fn outer<P: Payload, G: Guarantee, M: Alternative<P>>(
+/// Converts an effect of the selected algorithm into an effect of [`AnyMulticast`].
+fn lift_effect<P: Payload, G: Guarantee, M: Algorithm<P>>(
     effect: Effect<M>,
 ) -> Effect<AnyMulticast<P, G>> {
-    let none = "no multicast here has a timer or a disk";
+    let none = "these broadcast algorithms use neither timers nor a disk";
     effect.map(
         |sent| sent.map(M::wrap),
         identity,
@@ -147,31 +150,31 @@ fn outer<P: Payload, G: Guarantee, M: Alternative<P>>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use abstractions::multicast::{Cast, Deliver};
+    use abstractions::multicast::{Broadcast, Deliver};
     use alloc::vec::Vec;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
     type AnyReliable = AnyMulticast<u8, Reliable>;
 
-    fn stamped() -> Stamped<u8> {
+    fn data_message() -> DataMessage<u8> {
         let origin = NodeId(1);
         let id = MsgId { origin, seq: 0 };
-        Stamped { id, payload: 7 }
+        DataMessage { id, payload: 7 }
     }
 
-    fn hear(
-        rig: &mut Rig<AnyReliable>,
+    fn receive(
+        harness: &mut TestHarness<AnyReliable>,
         from: u32,
         msg: AnyMulticastMessage<u8>,
     ) -> Vec<Effect<AnyReliable>> {
         let from = NodeId(from);
-        rig.indication(Arrival { from, msg }).effects()
+        harness.indication(Arrival { from, msg }).effects()
     }
 
-    /// Each choice is the multicast of its name: it sends the payload alone or with its name, and delivers it at once, at
-    /// the first copy, or when two of three have it.
+    /// Each kind runs the matching algorithm. Best-effort sends a bare payload, eager delivers and relays on first
+    /// receipt, and majority-ack delivers after two of three processes have relayed.
     #[test]
-    fn is_the_multicast_that_was_chosen() {
+    fn runs_the_selected_algorithm() {
         let sends = |msg| {
             let to = Group::All;
             Effect::<AnyReliable>::Request(Transmit { to, msg })
@@ -180,38 +183,41 @@ mod tests {
             origin: NodeId(1),
             payload: 7,
         });
-        let copy = Either::Right(stamped());
+        let copy = Either::Right(data_message());
         let relays = sends(copy.clone());
 
-        let bench = |choice| {
-            let mut rig = Rig::new(AnyReliable::new(choice));
-            rig.boot();
-            rig
+        let setup = |kind| {
+            let mut harness = TestHarness::new(AnyReliable::new(kind));
+            harness.boot();
+            harness
         };
-        let mut rig = bench(MulticastKind::BestEffort);
-        assert_eq!(rig.request(Cast(7)).effects(), [sends(Either::Left(7))]);
-        let heard = hear(&mut rig, 1, Either::Left(7));
-        assert_eq!(heard, core::slice::from_ref(&delivers));
+        let mut harness = setup(MulticastKind::BestEffort);
+        assert_eq!(
+            harness.request(Broadcast(7)).effects(),
+            [sends(Either::Left(7))]
+        );
+        let effects = receive(&mut harness, 1, Either::Left(7));
+        assert_eq!(effects, core::slice::from_ref(&delivers));
 
-        let mut rig = bench(MulticastKind::Eager);
-        let heard = hear(&mut rig, 1, copy.clone());
-        assert_eq!(heard, [delivers.clone(), relays.clone()]);
+        let mut harness = setup(MulticastKind::Eager);
+        let effects = receive(&mut harness, 1, copy.clone());
+        assert_eq!(effects, [delivers.clone(), relays.clone()]);
 
-        let mut rig = bench(MulticastKind::MajorityAck);
-        assert_eq!(hear(&mut rig, 1, copy.clone()), [relays]);
-        assert_eq!(hear(&mut rig, 2, copy), [delivers]);
+        let mut harness = setup(MulticastKind::MajorityAck);
+        assert_eq!(receive(&mut harness, 1, copy.clone()), [relays]);
+        assert_eq!(receive(&mut harness, 2, copy), [delivers]);
     }
 
     #[test]
-    fn a_copy_of_another_multicast_is_dropped() {
-        for (choice, copy) in [
-            (MulticastKind::BestEffort, Either::Right(stamped())),
+    fn drops_message_of_another_algorithm() {
+        for (kind, copy) in [
+            (MulticastKind::BestEffort, Either::Right(data_message())),
             (MulticastKind::Eager, Either::Left(7)),
             (MulticastKind::MajorityAck, Either::Left(7)),
         ] {
-            let mut rig = Rig::new(AnyReliable::new(choice));
-            assert_eq!(hear(&mut rig, 1, copy), []);
-            assert_eq!(rig.marks(), ["multicast_misplaced"]);
+            let mut harness = TestHarness::new(AnyReliable::new(kind));
+            assert_eq!(receive(&mut harness, 1, copy), []);
+            assert_eq!(harness.marks(), ["multicast_misplaced"]);
         }
     }
 }

@@ -1,20 +1,26 @@
-//! Basic broadcast: sends the message to every process, once, and hopes that it stays up long enough.
+//! Basic Broadcast. The sender sends the message once to every process.
 //!
-//! Source: Cachin, Guerraoui, Rodrigues, Alg. 3.1. Needs perfect links, offers best-effort (BEB1 to BEB3).
-//! Cost: N−1 messages a cast (N with the copy to oneself); one message delay. Model: any number of crashes.
-//! No agreement: if the caster crashes half-way, some correct processes deliver and others never do.
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.1. Uses perfect links. Implements best-effort broadcast (BEB1 to
+//! BEB3).
+//!
+//! Cost: N−1 messages per broadcast (N including the message to self) and one message delay.
+//!
+//! Model: any number of crashes.
+//!
+//! Limitations: there is no agreement. If the sender crashes mid-broadcast, some correct processes deliver the message
+//! and others never do.
 
 use core::marker::PhantomData;
 
-use abstractions::multicast::{BestEffort, Cast, Deliver, Multicast};
+use abstractions::multicast::{BestEffort, Broadcast, Deliver, Multicast};
 use sim_core::kernel::prelude::*;
 
-/// One node. It has no state.
+/// The stateless best-effort broadcast layer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Basic<P, Q>(PhantomData<fn() -> (P, Q)>);
 
 impl<P, Q> Basic<P, Q> {
-    /// The layer.
+    /// Creates the layer.
     #[must_use]
     pub const fn new() -> Self {
         Basic(PhantomData)
@@ -27,11 +33,11 @@ impl<P: Payload, Q: AtLeast<Perfect>> Protocol for Basic<P, Q> {
     type Timer = Never;
     type Disk = ();
 
-    #[inline(always)] // it only passes on
+    #[inline(always)] // The handler only forwards events.
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Cast(payload)) => fx.send(Group::All, payload),
+            Event::Request(Broadcast(payload)) => fx.send(Group::All, payload),
             Event::Indication(Arrival { from, msg }) => fx.indicate(Deliver {
                 origin: from,
                 payload: msg,
@@ -44,12 +50,12 @@ impl<P: Payload, Q: AtLeast<Perfect>> Protocol for Basic<P, Q> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
     #[test]
-    fn sends_to_all_and_delivers_what_arrives() {
-        let mut rig = Rig::new(Basic::<u8, Perfect>::new());
-        let sent = rig.boot().request(Cast(7)).effects();
+    fn sends_to_all_and_delivers_on_receipt() {
+        let mut harness = TestHarness::new(Basic::<u8, Perfect>::new());
+        let sent = harness.boot().request(Broadcast(7)).effects();
         assert_eq!(
             sent,
             [Effect::Request(Transmit {
@@ -57,14 +63,14 @@ mod tests {
                 msg: 7
             })]
         );
-        let said = rig
+        let indications = harness
             .indication(Arrival {
                 from: NodeId(2),
                 msg: 7,
             })
             .effects();
         assert_eq!(
-            said,
+            indications,
             [Effect::Indicate(Deliver {
                 origin: NodeId(2),
                 payload: 7

@@ -1,37 +1,43 @@
-//! Eager reliable broadcast: everyone relays what it sees for the first time.
+//! Eager Reliable Broadcast. Every process relays each message on first receipt.
 //!
-//! Source: Cachin, Guerraoui, Rodrigues, Alg. 3.3. Needs best-effort broadcast, offers reliable (RB1 to RB4).
-//! Cost: N²−1 messages a cast as published, N(N−1) if the originator delivers at once and sends once; one message delay
-//! if nobody fails. Model: crash-stop, any number of crashes, no failure detector.
-//! Not uniform: a node may deliver and crash before its relay leaves (URB4 fails).
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.3. Uses best-effort broadcast. Implements reliable broadcast (RB1 to
+//! RB4).
+//!
+//! Cost: N²−1 messages per broadcast as published, or N(N−1) if the originator delivers immediately and sends only
+//! once. Delivery takes one message delay without failures.
+//!
+//! Model: crash-stop, any number of crashes, no failure detector.
+//!
+//! Limitations: agreement is not uniform. A process may deliver a message and crash before it relays the message, which
+//! violates URB4.
 
 use core::fmt;
 use core::marker::PhantomData;
 
-use abstractions::multicast::{BestEffort, Cast, Deliver, Multicast, Reliable};
+use abstractions::multicast::{BestEffort, Broadcast, Deliver, Multicast, Reliable};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use crate::seen::Seen;
+use crate::seen::SeenSet;
 
-/// A payload with the name of its message: what the layer puts on the wire.
+/// A payload with its message ID: the `DATA` message of the broadcast algorithms.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename = "Data")]
-pub struct Stamped<P> {
-    /// Who cast it first, and which of its casts it is.
+pub struct DataMessage<P> {
+    /// The original sender and its sequence number for this message.
     pub id: MsgId,
-    /// What was cast.
+    /// The application payload.
     pub payload: P,
 }
 
-impl<P: fmt::Display> fmt::Display for Stamped<P> {
+impl<P: fmt::Display> fmt::Display for DataMessage<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Data{{{} {}}}", self.id, self.payload)
     }
 }
 
-impl<P: Clone> Stamped<P> {
-    /// The delivery of it.
+impl<P: Clone> DataMessage<P> {
+    /// Returns the indication that delivers this message.
     pub(crate) fn deliver(&self) -> Deliver<P> {
         Deliver {
             origin: self.id.origin,
@@ -40,43 +46,44 @@ impl<P: Clone> Stamped<P> {
     }
 }
 
-/// What the originator of a message does with it.
+/// The way in which the originator handles its own message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Originator {
-    /// It delivers at once and sends once: N(N−1) messages.
+    /// The originator delivers immediately and sends once. A broadcast takes N(N−1) messages.
     AtOnce,
-    /// As published: it delivers its own copy when that arrives, and relays it like everybody else: N²−1 messages.
+    /// As published: the originator delivers its own message on receipt and relays it like any other process. A
+    /// broadcast takes N²−1 messages.
     Literal,
 }
 
-/// Whether a first copy is relayed. Without, the layer is no better than the broadcast below it.
+/// Controls whether a process relays new messages. Without relaying, the layer is only best-effort.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Relaying {
-    /// As published.
+    /// Relaying is enabled, as published.
     On,
-    /// A lesson: agreement breaks when the caster crashes half-way.
+    /// Relaying is disabled, for teaching. Agreement is violated if the sender crashes mid-broadcast.
     Off,
 }
 
-/// One node.
+/// The eager reliable broadcast layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Eager<P> {
     originator: Originator,
     relaying: Relaying,
-    ids: MsgIds,
-    seen: Seen,
+    ids: MsgIdGenerator,
+    delivered: SeenSet,
     payload: PhantomData<fn() -> P>,
 }
 
 impl<P> Eager<P> {
-    /// A node that has seen nothing.
+    /// Creates the layer with no delivered messages.
     #[must_use]
     pub const fn new(originator: Originator, relaying: Relaying) -> Self {
         Eager {
             originator,
             relaying,
-            ids: MsgIds::new(),
-            seen: Seen::new(),
+            ids: MsgIdGenerator::new(),
+            delivered: SeenSet::new(),
             payload: PhantomData,
         }
     }
@@ -84,46 +91,46 @@ impl<P> Eager<P> {
 
 impl<P: Payload> Protocol for Eager<P> {
     type Offers = Multicast<P, Reliable>;
-    type Needs = Multicast<Stamped<P>, BestEffort>;
+    type Needs = Multicast<DataMessage<P>, BestEffort>;
     type Timer = Never;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Cast(payload)) => self.on_cast(payload, fx),
+            Event::Request(Broadcast(payload)) => self.on_broadcast(payload, fx),
             Event::Indication(Deliver {
                 origin: from,
-                payload: copy,
-            }) => self.on_copy(from, copy, fx),
+                payload: data,
+            }) => self.on_data(from, data, fx),
             Event::Timer(never) => match never {},
         }
     }
 }
 
 impl<P: Payload> Eager<P> {
-    fn on_cast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
+    fn on_broadcast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
         let id = self.ids.next(fx.me());
-        let copy = Stamped { id, payload };
+        let data = DataMessage { id, payload };
         if self.originator == Originator::AtOnce {
-            self.seen.insert(id);
-            fx.indicate(copy.deliver());
+            self.delivered.insert(id);
+            fx.indicate(data.deliver());
         }
-        fx.request(Cast(copy));
+        fx.request(Broadcast(data));
     }
 
-    fn on_copy(&mut self, from: NodeId, copy: Stamped<P>, fx: &mut impl Effects<Self>) {
-        if !self.seen.insert(copy.id) {
+    fn on_data(&mut self, from: NodeId, data: DataMessage<P>, fx: &mut impl Effects<Self>) {
+        if !self.delivered.insert(data.id) {
             return;
         }
-        if from != copy.id.origin {
-            // Had the caster died before it wrote to this node, the relay alone would have reached it.
+        if from != data.id.origin {
+            // The first copy came from a relay, so this process did not depend on the original sender.
             fx.mark("relay_saved_a_node");
         }
-        // Deliver, then relay, as in the book. A crash may fall between the two.
-        fx.indicate(copy.deliver());
+        // Deliver before relaying, as in the book. The process may crash between the two steps.
+        fx.indicate(data.deliver());
         if self.relaying == Relaying::On {
-            fx.request(Cast(copy));
+            fx.request(Broadcast(data));
         }
     }
 }
@@ -131,10 +138,10 @@ impl<P: Payload> Eager<P> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
-    fn copy(origin: u32) -> Stamped<u8> {
-        Stamped {
+    fn message(origin: u32) -> DataMessage<u8> {
+        DataMessage {
             id: MsgId {
                 origin: NodeId(origin),
                 seq: 0,
@@ -143,60 +150,60 @@ mod tests {
         }
     }
 
-    fn from(from: u32, copy: Stamped<u8>) -> Deliver<Stamped<u8>> {
+    fn from(from: u32, data: DataMessage<u8>) -> Deliver<DataMessage<u8>> {
         Deliver {
             origin: NodeId(from),
-            payload: copy,
+            payload: data,
         }
     }
 
-    /// RB2 No duplication: a second copy must cause nothing.
+    /// RB2 No duplication: a duplicate has no effect.
     #[test]
     fn delivers_and_relays_once() {
-        let mut rig = Rig::new(Eager::new(Originator::AtOnce, Relaying::On));
-        let first = rig.boot().indication(from(1, copy(1))).effects();
+        let mut harness = TestHarness::new(Eager::new(Originator::AtOnce, Relaying::On));
+        let first = harness.boot().indication(from(1, message(1))).effects();
         let delivered = Effect::Indicate(Deliver {
             origin: NodeId(1),
             payload: 7,
         });
-        assert_eq!(first, [delivered, Effect::Request(Cast(copy(1)))]);
-        assert_eq!(rig.indication(from(2, copy(1))).effects(), []);
+        assert_eq!(first, [delivered, Effect::Request(Broadcast(message(1)))]);
+        assert_eq!(harness.indication(from(2, message(1))).effects(), []);
     }
 
-    /// The two readings of Alg. 3.3 differ only in what the originator does with its own copy.
+    /// The two variants of Alg. 3.3 differ only in how the originator handles its own message.
     #[test]
-    fn the_originator_delivers_once_in_both_readings() {
+    fn originator_delivers_once_in_both_variants() {
         let delivered = Effect::Indicate(Deliver {
             origin: NodeId(0),
             payload: 7,
         });
-        let sent = Effect::Request(Cast(copy(0)));
+        let sent = Effect::Request(Broadcast(message(0)));
 
-        let mut at_once = Rig::new(Eager::new(Originator::AtOnce, Relaying::On));
+        let mut immediate = TestHarness::new(Eager::new(Originator::AtOnce, Relaying::On));
         assert_eq!(
-            at_once.request(Cast(7)).effects(),
+            immediate.request(Broadcast(7)).effects(),
             [delivered.clone(), sent.clone()]
         );
-        assert_eq!(at_once.indication(from(0, copy(0))).effects(), []);
+        assert_eq!(immediate.indication(from(0, message(0))).effects(), []);
 
-        let mut literal = Rig::new(Eager::new(Originator::Literal, Relaying::On));
+        let mut literal = TestHarness::new(Eager::new(Originator::Literal, Relaying::On));
         assert_eq!(
-            literal.request(Cast(7)).effects(),
+            literal.request(Broadcast(7)).effects(),
             core::slice::from_ref(&sent)
         );
         assert_eq!(
-            literal.indication(from(0, copy(0))).effects(),
+            literal.indication(from(0, message(0))).effects(),
             [delivered, sent]
         );
     }
 
     #[test]
-    fn marks_a_first_copy_that_came_from_a_relay() {
-        let mut rig = Rig::new(Eager::new(Originator::AtOnce, Relaying::On));
+    fn marks_message_first_received_from_relay() {
+        let mut harness = TestHarness::new(Eager::new(Originator::AtOnce, Relaying::On));
         assert_eq!(
-            rig.indication(from(2, copy(1))).marks(),
+            harness.indication(from(2, message(1))).marks(),
             ["relay_saved_a_node"]
         );
-        assert_eq!(rig.indication(from(1, copy(1))).marks(), [""; 0]);
+        assert_eq!(harness.indication(from(1, message(1))).marks(), [""; 0]);
     }
 }

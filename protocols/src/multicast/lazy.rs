@@ -1,46 +1,53 @@
-//! Lazy reliable broadcast: relay only the messages of those who have crashed.
+//! Lazy Reliable Broadcast. A process relays a message only if its original sender has crashed.
 //!
-//! Source: Cachin, Guerraoui, Rodrigues, Alg. 3.2. Needs best-effort broadcast beside a perfect failure detector, offers
-//! reliable (RB1 to RB4). Cost: N−1 messages a cast if nobody fails (N with the copy to oneself), heartbeats aside, and
-//! N(N−1) at worst; one message delay, N at worst. Model: fail-stop, any number of crashes.
-//! Where it fails: if a crash is never detected, nobody relays, and a message whose caster crashed half-way reaches only
-//! some (RB4 fails). To suspect a process wrongly only costs messages. Not uniform: a process may deliver and crash before
-//! anybody else has the message (URB4 fails).
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.2. Uses best-effort broadcast and a perfect failure detector.
+//! Implements reliable broadcast (RB1 to RB4).
 //!
-//! Memory grows with every message, as published: a process may crash at any time, and nobody knows who has which of its
-//! messages. What has been relayed is forgotten.
+//! Cost: without failures, N−1 messages per broadcast (N including the message to self) and one message delay. In the
+//! worst case, N(N−1) messages and N delays. Heartbeats are not included.
+//!
+//! Model: fail-stop, any number of crashes.
+//!
+//! Limitations: if a sender crashes mid-broadcast and the crash is never detected, its message is not relayed, which
+//! violates RB4. A false suspicion only costs extra messages. Agreement is not uniform: a process may deliver a message
+//! and crash before any other process has received it, which violates URB4.
+//!
+//! Memory grows with every message, as published, because a sender may crash at any time and it is unknown which
+//! processes have received its messages. A message is discarded once it has been relayed.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::marker::PhantomData;
 
-use abstractions::multicast::{BestEffort, Cast, Deliver, Multicast, Reliable};
+use abstractions::multicast::{BestEffort, Broadcast, Deliver, Multicast, Reliable};
 use sim_core::kernel::prelude::*;
 
-use super::eager::Stamped;
-use crate::detector::{Accurate, Detector, Opinion};
-use crate::seen::Seen;
+use super::eager::DataMessage;
+use crate::detector::{Accurate, Detector, DetectorEvent};
+use crate::seen::SeenSet;
 
-/// One node. It marks `relay_saved_a_node` when the first copy of a message came from a relay.
+/// The lazy reliable broadcast layer of one process.
+///
+/// Records the mark `relay_saved_a_node` when a message is first received from a relay.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Lazy<P, G> {
-    ids: MsgIds,
-    seen: Seen,
-    /// What was delivered, for the day on which its origin crashes.
-    kept: BTreeMap<MsgId, P>,
+    ids: MsgIdGenerator,
+    delivered: SeenSet,
+    /// Delivered messages, kept for relaying in case their origin crashes.
+    retained: BTreeMap<MsgId, P>,
     crashed: BTreeSet<NodeId>,
-    below: PhantomData<fn() -> G>,
+    lower_guarantee: PhantomData<fn() -> G>,
 }
 
 impl<P, G> Lazy<P, G> {
-    /// A node that has seen nothing.
+    /// Creates the layer with no delivered messages.
     #[must_use]
     pub const fn new() -> Self {
         Lazy {
-            ids: MsgIds::new(),
-            seen: Seen::new(),
-            kept: BTreeMap::new(),
+            ids: MsgIdGenerator::new(),
+            delivered: SeenSet::new(),
+            retained: BTreeMap::new(),
             crashed: BTreeSet::new(),
-            below: PhantomData,
+            lower_guarantee: PhantomData,
         }
     }
 }
@@ -53,45 +60,47 @@ impl<P, G> Default for Lazy<P, G> {
 
 impl<P: Payload, G: AtLeast<BestEffort>> Protocol for Lazy<P, G> {
     type Offers = Multicast<P, Reliable>;
-    type Needs = EitherPort<Multicast<Stamped<P>, G>, Detector<Accurate>>;
+    type Needs = EitherPort<Multicast<DataMessage<P>, G>, Detector<Accurate>>;
     type Timer = Never;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Cast(payload)) => self.on_cast(payload, fx),
+            Event::Request(Broadcast(payload)) => self.on_broadcast(payload, fx),
             Event::Indication(Either::Left(Deliver {
                 origin: from,
-                payload: copy,
-            })) => self.on_copy(from, copy, fx),
-            Event::Indication(Either::Right(Opinion::Suspect(node))) => self.on_crash(node, fx),
-            // A perfect detector never takes back what it said.
-            Event::Indication(Either::Right(Opinion::Restore(_))) => (),
+                payload: data,
+            })) => self.on_data(from, data, fx),
+            Event::Indication(Either::Right(DetectorEvent::Suspect(node))) => {
+                self.on_crash(node, fx)
+            }
+            // A perfect failure detector never revokes a suspicion.
+            Event::Indication(Either::Right(DetectorEvent::Restore(_))) => (),
             Event::Timer(never) => match never {},
         }
     }
 }
 
 impl<P: Payload, G: AtLeast<BestEffort>> Lazy<P, G> {
-    fn on_cast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
+    fn on_broadcast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
         let id = self.ids.next(fx.me());
-        fx.request(Either::Left(Cast(Stamped { id, payload })));
+        fx.request(Either::Left(Broadcast(DataMessage { id, payload })));
     }
 
-    fn on_copy(&mut self, from: NodeId, copy: Stamped<P>, fx: &mut impl Effects<Self>) {
-        let (me, origin) = (fx.me(), copy.id.origin);
-        if !self.seen.insert(copy.id) {
+    fn on_data(&mut self, from: NodeId, data: DataMessage<P>, fx: &mut impl Effects<Self>) {
+        let (me, origin) = (fx.me(), data.id.origin);
+        if !self.delivered.insert(data.id) {
             return;
         }
         if from != origin {
             fx.mark("relay_saved_a_node");
         }
-        fx.indicate(copy.deliver());
+        fx.indicate(data.deliver());
         if self.crashed.contains(&origin) {
-            fx.request(Either::Left(Cast(copy)));
+            fx.request(Either::Left(Broadcast(data)));
         } else if origin != me {
-            self.kept.insert(copy.id, copy.payload);
+            self.retained.insert(data.id, data.payload);
         }
     }
 
@@ -105,10 +114,10 @@ impl<P: Payload, G: AtLeast<BestEffort>> Lazy<P, G> {
             origin: node,
             seq: u32::MAX,
         };
-        while let Some((id, _)) = self.kept.range(first..=last).next() {
+        while let Some((id, _)) = self.retained.range(first..=last).next() {
             let id = *id;
-            if let Some(payload) = self.kept.remove(&id) {
-                fx.request(Either::Left(Cast(Stamped { id, payload })));
+            if let Some(payload) = self.retained.remove(&id) {
+                fx.request(Either::Left(Broadcast(DataMessage { id, payload })));
             }
         }
     }
@@ -117,13 +126,13 @@ impl<P: Payload, G: AtLeast<BestEffort>> Lazy<P, G> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
     type Layer = Lazy<u8, BestEffort>;
-    type Said = Either<Deliver<Stamped<u8>>, Opinion>;
+    type LowerIndication = Either<Deliver<DataMessage<u8>>, DetectorEvent>;
 
-    fn copy(origin: u32, seq: u32) -> Stamped<u8> {
-        Stamped {
+    fn message(origin: u32, seq: u32) -> DataMessage<u8> {
+        DataMessage {
             id: MsgId {
                 origin: NodeId(origin),
                 seq,
@@ -132,15 +141,15 @@ mod tests {
         }
     }
 
-    fn from(from: u32, copy: Stamped<u8>) -> Said {
+    fn from(from: u32, data: DataMessage<u8>) -> LowerIndication {
         Either::Left(Deliver {
             origin: NodeId(from),
-            payload: copy,
+            payload: data,
         })
     }
 
-    fn crash(node: u32) -> Said {
-        Either::Right(Opinion::Suspect(NodeId(node)))
+    fn crash(node: u32) -> LowerIndication {
+        Either::Right(DetectorEvent::Suspect(NodeId(node)))
     }
 
     fn delivers(origin: u32) -> Effect<Layer> {
@@ -150,36 +159,51 @@ mod tests {
         })
     }
 
-    fn sends(copy: Stamped<u8>) -> Effect<Layer> {
-        Effect::Request(Either::Left(Cast(copy)))
+    fn sends(data: DataMessage<u8>) -> Effect<Layer> {
+        Effect::Request(Either::Left(Broadcast(data)))
     }
 
-    /// While nobody fails a message is sent once, by its caster.
+    /// Without failures, only the original sender sends a message.
     #[test]
-    fn relays_nothing_of_those_who_live() {
-        let mut rig = Rig::new(Layer::new());
-        assert_eq!(rig.request(Cast(7)).effects(), [sends(copy(0, 0))]);
-        assert_eq!(rig.indication(from(0, copy(0, 0))).effects(), [delivers(0)]);
-        assert_eq!(rig.indication(from(1, copy(1, 0))).effects(), [delivers(1)]);
-        assert_eq!(rig.indication(crash(2)).effects(), []);
-        assert_eq!(rig.indication(from(1, copy(1, 0))).effects(), []);
+    fn does_not_relay_for_correct_senders() {
+        let mut harness = TestHarness::new(Layer::new());
+        assert_eq!(
+            harness.request(Broadcast(7)).effects(),
+            [sends(message(0, 0))]
+        );
+        assert_eq!(
+            harness.indication(from(0, message(0, 0))).effects(),
+            [delivers(0)]
+        );
+        assert_eq!(
+            harness.indication(from(1, message(1, 0))).effects(),
+            [delivers(1)]
+        );
+        assert_eq!(harness.indication(crash(2)).effects(), []);
+        assert_eq!(harness.indication(from(1, message(1, 0))).effects(), []);
     }
 
-    /// RB4 Agreement: what a crashed process cast is relayed, once, whether it came before the news or after.
+    /// RB4 Agreement: each message of a crashed process is relayed once, whether it arrives before or after the crash
+    /// is detected.
     #[test]
-    fn relays_what_came_from_a_crashed_process_and_forgets_it() {
-        let mut rig = Rig::new(Layer::new());
-        rig.indication(from(1, copy(1, 0)))
-            .indication(from(1, copy(1, 1)))
-            .indication(from(2, copy(2, 0)))
+    fn relays_and_discards_messages_of_crashed_sender() {
+        let mut harness = TestHarness::new(Layer::new());
+        harness
+            .indication(from(1, message(1, 0)))
+            .indication(from(1, message(1, 1)))
+            .indication(from(2, message(2, 0)))
             .effects();
-        let relayed = rig.indication(crash(1)).effects();
-        assert_eq!(relayed, [sends(copy(1, 0)), sends(copy(1, 1))]);
-        assert_eq!(rig.layer.kept.len(), 1, "that of process 2");
+        let relayed = harness.indication(crash(1)).effects();
+        assert_eq!(relayed, [sends(message(1, 0)), sends(message(1, 1))]);
+        assert_eq!(
+            harness.layer.retained.len(),
+            1,
+            "only the message from process 2 remains"
+        );
 
-        let late = rig.indication(from(2, copy(1, 2))).effects();
-        assert_eq!(late, [delivers(1), sends(copy(1, 2))]);
-        assert_eq!(rig.marks(), ["relay_saved_a_node"]);
-        assert_eq!(rig.layer.kept.len(), 1);
+        let late = harness.indication(from(2, message(1, 2))).effects();
+        assert_eq!(late, [delivers(1), sends(message(1, 2))]);
+        assert_eq!(harness.marks(), ["relay_saved_a_node"]);
+        assert_eq!(harness.layer.retained.len(), 1);
     }
 }

@@ -1,33 +1,40 @@
-//! Majority-ack uniform reliable broadcast: relay what you see for the first time, deliver once a majority has relayed it.
+//! Majority-Ack Uniform Reliable Broadcast. A process relays each new message and delivers it once a majority has
+//! relayed it.
 //!
-//! Source: Cachin, Guerraoui, Rodrigues, Alg. 3.5. Needs best-effort broadcast, offers uniform reliable (URB1 to URB4).
-//! Cost: N(N−1) messages a cast (N² with the copies to oneself); two message delays if nobody fails. Model: crash-stop,
-//! f < N/2 crashes, no failure detector.
-//! Uniform, because any two majorities meet: among those whose copies a deliverer has seen is a correct one, and that one's
-//! relay reaches everybody. With N/2 crashes or more nobody delivers any more (URB1 fails), but nobody delivers wrongly.
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.5. Uses best-effort broadcast. Implements uniform reliable broadcast
+//! (URB1 to URB4).
+//!
+//! Cost: N(N−1) messages per broadcast (N² including messages to self) and two message delays without failures.
+//!
+//! Model: crash-stop, f < N/2 crashes, no failure detector.
+//!
+//! Agreement is uniform because every majority contains a correct process. If any process delivers a message, a correct
+//! process has relayed it, and that relay reaches all correct processes.
+//!
+//! Limitations: with N/2 or more crashes, delivery stops, which violates URB1. Safety still holds.
 
 use core::marker::PhantomData;
 
-use abstractions::multicast::{BestEffort, Cast, Deliver, Multicast, Uniform};
+use abstractions::multicast::{BestEffort, Broadcast, Deliver, Multicast, Uniform};
 use sim_core::kernel::prelude::*;
 
-use super::awaited::Awaited;
-use super::eager::Stamped;
+use super::ack_tracker::AckTracker;
+use super::eager::DataMessage;
 
-/// One node.
+/// The majority-ack uniform reliable broadcast layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct MajorityAck<P, G> {
-    awaited: Awaited<P>,
-    below: PhantomData<fn() -> G>,
+    acks: AckTracker<P>,
+    lower_guarantee: PhantomData<fn() -> G>,
 }
 
 impl<P: Payload, G> MajorityAck<P, G> {
-    /// A node that has seen nothing.
+    /// Creates the layer with no pending messages.
     #[must_use]
     pub const fn new() -> Self {
         MajorityAck {
-            awaited: Awaited::new(),
-            below: PhantomData,
+            acks: AckTracker::new(),
+            lower_guarantee: PhantomData,
         }
     }
 }
@@ -40,35 +47,35 @@ impl<P: Payload, G> Default for MajorityAck<P, G> {
 
 impl<P: Payload, G: AtLeast<BestEffort>> Protocol for MajorityAck<P, G> {
     type Offers = Multicast<P, Uniform>;
-    type Needs = Multicast<Stamped<P>, G>;
+    type Needs = Multicast<DataMessage<P>, G>;
     type Timer = Never;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Cast(payload)) => {
-                let copy = self.awaited.cast(fx.me(), payload);
-                fx.request(Cast(copy));
+            Event::Request(Broadcast(payload)) => {
+                let data = self.acks.broadcast(fx.me(), payload);
+                fx.request(Broadcast(data));
             }
             Event::Indication(Deliver {
                 origin: from,
-                payload: copy,
-            }) => self.on_copy(from, copy, fx),
+                payload: data,
+            }) => self.on_data(from, data, fx),
             Event::Timer(never) => match never {},
         }
     }
 }
 
 impl<P: Payload, G: AtLeast<BestEffort>> MajorityAck<P, G> {
-    fn on_copy(&mut self, from: NodeId, copy: Stamped<P>, fx: &mut impl Effects<Self>) {
-        let (id, nodes) = (copy.id, fx.nodes());
-        if self.awaited.acknowledge(from, &copy) {
-            fx.request(Cast(copy));
+    fn on_data(&mut self, from: NodeId, data: DataMessage<P>, fx: &mut impl Effects<Self>) {
+        let (id, nodes) = (data.id, fx.nodes());
+        if self.acks.acknowledge(from, &data) {
+            fx.request(Broadcast(data));
         }
         let majority = (nodes / 2 + 1) as usize;
-        let settled = self.awaited.settle(id, |acked| acked.len() >= majority);
-        if let Some(delivery) = settled {
+        let deliverable = self.acks.try_deliver(id, |acked| acked.len() >= majority);
+        if let Some(delivery) = deliverable {
             fx.indicate(delivery);
         }
     }
@@ -77,12 +84,12 @@ impl<P: Payload, G: AtLeast<BestEffort>> MajorityAck<P, G> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
     type Layer = MajorityAck<u8, BestEffort>;
 
-    fn copy(origin: u32) -> Stamped<u8> {
-        Stamped {
+    fn message(origin: u32) -> DataMessage<u8> {
+        DataMessage {
             id: MsgId {
                 origin: NodeId(origin),
                 seq: 0,
@@ -91,10 +98,10 @@ mod tests {
         }
     }
 
-    fn from(from: u32, copy: Stamped<u8>) -> Deliver<Stamped<u8>> {
+    fn from(from: u32, data: DataMessage<u8>) -> Deliver<DataMessage<u8>> {
         Deliver {
             origin: NodeId(from),
-            payload: copy,
+            payload: data,
         }
     }
 
@@ -105,47 +112,56 @@ mod tests {
         })
     }
 
-    fn relays(copy: Stamped<u8>) -> Effect<Layer> {
-        Effect::Request(Cast(copy))
+    fn relays(data: DataMessage<u8>) -> Effect<Layer> {
+        Effect::Request(Broadcast(data))
     }
 
-    /// URB4 Uniform agreement: a majority of five is three, and the caster's own copy counts like any other.
+    /// URB4 Uniform agreement: a majority of five is three, and the sender's own message counts as an acknowledgment.
     #[test]
-    fn relays_the_first_copy_and_delivers_at_the_third() {
-        let mut rig = Rig::new(Layer::new());
-        rig.as_node(NodeId(0), 5);
-        assert_eq!(rig.request(Cast(7)).effects(), [relays(copy(0))]);
-        assert_eq!(rig.indication(from(0, copy(0))).effects(), []);
-        assert_eq!(rig.indication(from(1, copy(0))).effects(), []);
-        let again = rig.indication(from(1, copy(0))).effects();
-        assert_eq!(again, [], "one process acknowledges once");
-        assert_eq!(rig.indication(from(2, copy(0))).effects(), [delivers(0)]);
-
-        let first = rig.indication(from(3, copy(3))).effects();
-        assert_eq!(first, [relays(copy(3))]);
-    }
-
-    /// Half of the processes are no majority.
-    #[test]
-    fn two_of_four_are_too_few() {
-        let mut rig = Rig::new(Layer::new());
-        rig.as_node(NodeId(0), 4);
-        rig.indication(from(1, copy(1)));
+    fn relays_once_and_delivers_on_majority() {
+        let mut harness = TestHarness::new(Layer::new());
+        harness.as_node(NodeId(0), 5);
         assert_eq!(
-            rig.indication(from(0, copy(1))).effects(),
-            [relays(copy(1))]
+            harness.request(Broadcast(7)).effects(),
+            [relays(message(0))]
         );
-        assert_eq!(rig.indication(from(2, copy(1))).effects(), [delivers(1)]);
+        assert_eq!(harness.indication(from(0, message(0))).effects(), []);
+        assert_eq!(harness.indication(from(1, message(0))).effects(), []);
+        let duplicate = harness.indication(from(1, message(0))).effects();
+        assert_eq!(duplicate, [], "a duplicate acknowledgment is not counted");
+        assert_eq!(
+            harness.indication(from(2, message(0))).effects(),
+            [delivers(0)]
+        );
+
+        let first = harness.indication(from(3, message(3))).effects();
+        assert_eq!(first, [relays(message(3))]);
     }
 
-    /// URB2 No duplication, and bounded memory: what was delivered is only remembered by its number.
+    /// Exactly half of the processes is not a majority.
     #[test]
-    fn late_copies_cause_nothing_and_nothing_is_left() {
-        let mut rig = Rig::new(Layer::new());
-        rig.indication(from(1, copy(1)));
-        rig.indication(from(2, copy(1))).effects();
-        assert_eq!(rig.layer.awaited.waiting(), []);
-        assert_eq!(rig.indication(from(0, copy(1))).effects(), []);
-        assert_eq!(rig.layer.awaited.waiting(), []);
+    fn half_is_not_a_majority() {
+        let mut harness = TestHarness::new(Layer::new());
+        harness.as_node(NodeId(0), 4);
+        harness.indication(from(1, message(1)));
+        assert_eq!(
+            harness.indication(from(0, message(1))).effects(),
+            [relays(message(1))]
+        );
+        assert_eq!(
+            harness.indication(from(2, message(1))).effects(),
+            [delivers(1)]
+        );
+    }
+
+    /// URB2 No duplication. Memory is bounded because only the ID of a delivered message is kept.
+    #[test]
+    fn ignores_duplicates_after_delivery() {
+        let mut harness = TestHarness::new(Layer::new());
+        harness.indication(from(1, message(1)));
+        harness.indication(from(2, message(1))).effects();
+        assert_eq!(harness.layer.acks.pending_ids(), []);
+        assert_eq!(harness.indication(from(0, message(1))).effects(), []);
+        assert_eq!(harness.layer.acks.pending_ids(), []);
     }
 }

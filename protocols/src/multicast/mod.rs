@@ -1,36 +1,37 @@
-//! Multicast to the whole group: the broadcasts of CGR ch. 3.
+//! Broadcast algorithms (Cachin, Guerraoui and Rodrigues, ch. 3).
 //!
-//! All multicasts share one port shape, [`Cast`] and [`Deliver`], so that one workload drives every one of them; the
-//! guarantee is in the type, and a stronger one adds its properties to those of the weaker.
+//! All algorithms use the same request, [`Cast`], and the same indication, [`Deliver`], so one workload can drive any
+//! of them. The guarantee is a type parameter of the port. A stronger guarantee includes the properties of the weaker
+//! ones.
 //!
-//! # What does not fit does not compile
+//! # Type-checked composition
 //!
-//! A layer names what it needs, and a stack of layers is right by its types:
+//! Each layer declares the port that it needs, so the compiler checks that a stack is valid:
 //!
 //! ```
 //! use protocols::detector::ExcludeOnTimeout;
-//! use protocols::link::Assumed;
+//! use protocols::link::AssumedLink;
 //! use protocols::multicast::{AllAck, Basic, MajorityAck};
 //! use sim_core::kernel::prelude::*;
 //!
 //! fn node(_: impl Node) {}
 //!
-//! node(MajorityAck::<u8, _>::new().over(Basic::new()).over(Assumed::<_, Perfect>::new()));
-//! let detector = ExcludeOnTimeout::every(Span::from_secs(1));
-//! node(AllAck::<u8, _>::new().over(Basic::new().beside(detector)).over(Assumed::<_, Perfect>::new()));
+//! node(MajorityAck::<u8, _>::new().over(Basic::new()).over(AssumedLink::<_, Perfect>::new()));
+//! let detector = ExcludeOnTimeout::every(SimDuration::from_secs(1));
+//! node(AllAck::<u8, _>::new().over(Basic::new().beside(detector)).over(AssumedLink::<_, Perfect>::new()));
 //! ```
 //!
-//! A relaying broadcast stands on a broadcast, not on a link:
+//! Majority-ack broadcast needs a broadcast layer below it, not a link:
 //!
 //! ```compile_fail,E0271
-//! use protocols::link::Assumed;
+//! use protocols::link::AssumedLink;
 //! use protocols::multicast::{BestEffort, MajorityAck};
 //! use sim_core::kernel::prelude::*;
 //!
-//! let stack = MajorityAck::<u8, BestEffort>::new().over(Assumed::<_, Perfect>::new());
+//! let stack = MajorityAck::<u8, BestEffort>::new().over(AssumedLink::<_, Perfect>::new());
 //! ```
 //!
-//! A broadcast over perfect links does not stand on fair-loss ones:
+//! Basic broadcast needs perfect links, not fair-loss links:
 //!
 //! ```compile_fail,E0277
 //! use protocols::multicast::Basic;
@@ -41,7 +42,7 @@
 //! node(Basic::<u8, FairLoss>::new());
 //! ```
 //!
-//! Whoever waits for all who live needs somebody who says who lives:
+//! All-ack broadcast needs a failure detector:
 //!
 //! ```compile_fail,E0271
 //! use protocols::multicast::{AllAck, Basic, BestEffort};
@@ -50,7 +51,7 @@
 //! let stack = AllAck::<u8, BestEffort>::new().over(Basic::<_, Perfect>::new());
 //! ```
 //!
-//! … and somebody who is never wrong:
+//! The failure detector must be perfect, not just eventually perfect:
 //!
 //! ```compile_fail,E0271
 //! use protocols::detector::{Detector, EventuallyAccurate};
@@ -65,9 +66,9 @@
 //! }
 //! ```
 
+mod ack_tracker;
 mod all_ack;
 mod any;
-mod awaited;
 mod basic;
 mod byzantine;
 mod eager;
@@ -80,10 +81,10 @@ pub use all_ack::AllAck;
 pub use any::{AnyMulticast, AnyMulticastMessage, MulticastKind};
 pub use basic::Basic;
 pub use byzantine::{
-    Amplification, AuthenticatedEcho, DoubleEcho, DoubleEchoMessage, EchoMessage, Quorums, Signed,
-    SignedEcho, SignedEchoMessage,
+    Amplification, AuthenticatedEcho, DoubleEcho, DoubleEchoMessage, EchoMessage, EchoSignature,
+    Quorums, SignedEcho, SignedEchoMessage,
 };
-pub use eager::{Eager, Originator, Relaying, Stamped};
+pub use eager::{DataMessage, Eager, Originator, Relaying};
 pub use ip::IpMulticast;
 pub use lazy::Lazy;
 pub use majority_ack::MajorityAck;

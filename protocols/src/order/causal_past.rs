@@ -1,9 +1,13 @@
-//! Causal-order broadcast that never waits: a message carries all that may have caused it.
+//! No-Waiting Causal Broadcast. Each message carries its entire causal past, so delivery never has to wait.
 //!
-//! Source: Cachin, Guerraoui, Rodrigues, Alg. 3.13, without the garbage collection of Alg. 3.14. Needs reliable broadcast,
-//! offers causal order (CRB1 to CRB5). Cost: that of the broadcast below, in messages and steps; but a message holds the
-//! whole past of its caster, which grows without end. Model: that of the broadcast below.
-//! Over best-effort causes still come with what they caused, so nothing blocks; only agreement is lost.
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.13, without the garbage collection of Alg. 3.14. Uses reliable
+//! broadcast. Implements causal-order reliable broadcast (CRB1 to CRB5).
+//!
+//! Cost: the same number of messages and message delays as the underlying broadcast. Message size grows without bound,
+//! because each message contains the sender's causal past.
+//!
+//! Model: same as the underlying broadcast. Over best-effort broadcast, a message still arrives with its causal
+//! predecessors, so delivery never blocks and only agreement is lost.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -12,43 +16,43 @@ use core::marker::PhantomData;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use crate::multicast::{Cast, CausalOrder, Deliver, Multicast, Reliable, Stamped};
-use crate::seen::Seen;
+use crate::multicast::{Broadcast, CausalOrder, DataMessage, Deliver, Multicast, Reliable};
+use crate::seen::SeenSet;
 
-/// A message with its past: what the layer puts on the wire.
+/// The wire message of no-waiting causal broadcast: a message with its causal past.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename = "Data")]
-pub struct WithPast<P> {
-    /// What its caster had cast or delivered, in that order.
-    pub past: Vec<Stamped<P>>,
-    /// What was cast.
-    pub message: Stamped<P>,
+pub struct CausalPastMessage<P> {
+    /// The messages that the sender had previously broadcast or delivered, in order.
+    pub past: Vec<DataMessage<P>>,
+    /// The new message.
+    pub message: DataMessage<P>,
 }
 
-impl<P: fmt::Display> fmt::Display for WithPast<P> {
+impl<P: fmt::Display> fmt::Display for CausalPastMessage<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Stamped { id, payload } = &self.message;
+        let DataMessage { id, payload } = &self.message;
         write!(f, "Data{{{id} {payload} after {}}}", self.past.len())
     }
 }
 
-/// One node, over a multicast of the guarantee `G`.
+/// The no-waiting causal broadcast layer of one process, over a broadcast with guarantee `G`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct CausalPast<P, G> {
-    ids: MsgIds,
-    delivered: Seen,
-    /// What it has cast or delivered, in order.
-    past: Vec<Stamped<P>>,
+    ids: MsgIdGenerator,
+    delivered: SeenSet,
+    /// The messages that this process has broadcast or delivered, in order.
+    past: Vec<DataMessage<P>>,
     guarantee: PhantomData<fn() -> G>,
 }
 
 impl<P, G> CausalPast<P, G> {
-    /// A node that has cast and seen nothing.
+    /// Creates the layer with an empty causal past.
     #[must_use]
     pub const fn new() -> Self {
         CausalPast {
-            ids: MsgIds::new(),
-            delivered: Seen::new(),
+            ids: MsgIdGenerator::new(),
+            delivered: SeenSet::new(),
             past: Vec::new(),
             guarantee: PhantomData,
         }
@@ -63,14 +67,14 @@ impl<P, G> Default for CausalPast<P, G> {
 
 impl<P: Payload, G: AtLeast<Reliable>> Protocol for CausalPast<P, G> {
     type Offers = Multicast<P, CausalOrder>;
-    type Needs = Multicast<WithPast<P>, G>;
+    type Needs = Multicast<CausalPastMessage<P>, G>;
     type Timer = Never;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Cast(payload)) => self.on_cast(payload, fx),
+            Event::Request(Broadcast(payload)) => self.on_broadcast(payload, fx),
             Event::Indication(Deliver { payload: data, .. }) => self.on_data(data, fx),
             Event::Timer(never) => match never {},
         }
@@ -78,30 +82,30 @@ impl<P: Payload, G: AtLeast<Reliable>> Protocol for CausalPast<P, G> {
 }
 
 impl<P: Payload, G: AtLeast<Reliable>> CausalPast<P, G> {
-    fn on_cast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
+    fn on_broadcast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
         let id = self.ids.next(fx.me());
-        let message = Stamped { id, payload };
+        let message = DataMessage { id, payload };
         let past = self.past.clone();
         self.past.push(message.clone());
-        fx.request(Cast(WithPast { past, message }));
+        fx.request(Broadcast(CausalPastMessage { past, message }));
     }
 
-    fn on_data(&mut self, data: WithPast<P>, fx: &mut impl Effects<Self>) {
-        for cause in data.past {
-            if self.deliver(cause, fx) {
+    fn on_data(&mut self, data: CausalPastMessage<P>, fx: &mut impl Effects<Self>) {
+        for predecessor in data.past {
+            if self.deliver(predecessor, fx) {
                 fx.mark("causal_past_filled_a_gap");
             }
         }
         self.deliver(data.message, fx);
     }
 
-    /// Delivers a message, if it has not been delivered; true if it was new.
-    fn deliver(&mut self, message: Stamped<P>, fx: &mut impl Effects<Self>) -> bool {
+    /// Delivers a message unless it was already delivered. Returns `true` if it was new.
+    fn deliver(&mut self, message: DataMessage<P>, fx: &mut impl Effects<Self>) -> bool {
         if !self.delivered.insert(message.id) {
             return false;
         }
         fx.indicate(message.deliver());
-        // Its own casts are in its past since it cast them.
+        // Local messages were added to the past when they were broadcast.
         if message.id.origin != fx.me() {
             self.past.push(message);
         }
@@ -112,20 +116,23 @@ impl<P: Payload, G: AtLeast<Reliable>> CausalPast<P, G> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
     type Layer = CausalPast<char, Reliable>;
 
-    fn stamped(origin: u32, seq: u32, payload: char) -> Stamped<char> {
+    fn data_message(origin: u32, seq: u32, payload: char) -> DataMessage<char> {
         let origin = NodeId(origin);
         let id = MsgId { origin, seq };
-        Stamped { id, payload }
+        DataMessage { id, payload }
     }
 
-    fn data(past: &[Stamped<char>], message: Stamped<char>) -> Deliver<WithPast<char>> {
+    fn data(
+        past: &[DataMessage<char>],
+        message: DataMessage<char>,
+    ) -> Deliver<CausalPastMessage<char>> {
         Deliver {
             origin: message.id.origin,
-            payload: WithPast {
+            payload: CausalPastMessage {
                 past: past.into(),
                 message,
             },
@@ -139,36 +146,37 @@ mod tests {
         })
     }
 
-    /// CRB5: the question comes with the answer, and causes nothing when it comes itself.
+    /// CRB5 Causal delivery: the question is delivered from the answer's causal past and ignored when it arrives later.
     #[test]
-    fn delivers_the_causes_first() {
-        let (question, answer) = (stamped(1, 0, 'q'), stamped(2, 0, 'a'));
-        let mut rig = Rig::new(Layer::new());
-        rig.boot();
+    fn delivers_causal_past_first() {
+        let (question, answer) = (data_message(1, 0, 'q'), data_message(2, 0, 'a'));
+        let mut harness = TestHarness::new(Layer::new());
+        harness.boot();
         assert_eq!(
-            rig.indication(data(core::slice::from_ref(&question), answer))
+            harness
+                .indication(data(core::slice::from_ref(&question), answer))
                 .effects(),
             [delivered(1, 'q'), delivered(2, 'a')]
         );
-        assert_eq!(rig.marks(), ["causal_past_filled_a_gap"]);
-        assert_eq!(rig.indication(data(&[], question)).effects(), []);
+        assert_eq!(harness.marks(), ["causal_past_filled_a_gap"]);
+        assert_eq!(harness.indication(data(&[], question)).effects(), []);
     }
 
-    /// What it cast itself is in its past once, although it is delivered later.
+    /// A local message appears in the past only once, although it is both broadcast and delivered.
     #[test]
-    fn sends_its_past_with_every_cast() {
-        let mut rig = Rig::new(Layer::new());
-        let first = stamped(0, 0, 'x');
-        rig.boot().request(Cast('x'));
-        rig.indication(data(&[], stamped(1, 0, 'q')));
-        rig.indication(data(&[], first.clone())).effects();
-        let expected = WithPast {
-            past: [first, stamped(1, 0, 'q')].into(),
-            message: stamped(0, 1, 'y'),
+    fn broadcast_carries_causal_past() {
+        let mut harness = TestHarness::new(Layer::new());
+        let first = data_message(0, 0, 'x');
+        harness.boot().request(Broadcast('x'));
+        harness.indication(data(&[], data_message(1, 0, 'q')));
+        harness.indication(data(&[], first.clone())).effects();
+        let expected = CausalPastMessage {
+            past: [first, data_message(1, 0, 'q')].into(),
+            message: data_message(0, 1, 'y'),
         };
         assert_eq!(
-            rig.request(Cast('y')).effects(),
-            [Effect::Request(Cast(expected))]
+            harness.request(Broadcast('y')).effects(),
+            [Effect::Request(Broadcast(expected))]
         );
     }
 }

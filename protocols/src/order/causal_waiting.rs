@@ -1,9 +1,15 @@
-//! Causal-order broadcast that waits: a message carries a vector clock, and is held back until what caused it is there.
+//! Waiting Causal Broadcast. Each message carries a vector clock and is held back until its causal predecessors have
+//! been delivered.
 //!
-//! Source: Cachin, Guerraoui, Rodrigues, Alg. 3.15; Birman, Schiper, Stephenson 1991. Needs reliable broadcast, offers
-//! causal order (CRB1 to CRB5). Cost: that of the broadcast below, in messages and steps; N numbers a message.
-//! Model: that of the broadcast below. Over best-effort it blocks: a process that never gets a message waits for ever for
-//! it, and holds back whatever that message may have caused, from whomever.
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.15; Birman, Schiper and Stephenson 1991. Uses reliable broadcast.
+//! Implements causal-order reliable broadcast (CRB1 to CRB5).
+//!
+//! Cost: the same number of messages and message delays as the underlying broadcast, plus N integers per message.
+//!
+//! Model: same as the underlying broadcast.
+//!
+//! Limitations: over best-effort broadcast, a lost message permanently blocks all messages that causally depend on it,
+//! regardless of their sender.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -13,37 +19,38 @@ use core::marker::PhantomData;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use crate::multicast::{Cast, CausalOrder, Deliver, Multicast, Reliable};
+use crate::multicast::{Broadcast, CausalOrder, Deliver, Multicast, Reliable};
 
-/// A payload with what its caster had delivered by then: what the layer puts on the wire.
+/// The wire message of waiting causal broadcast: a payload with a vector clock.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename = "Data")]
-pub struct Vectored<P> {
-    /// How many messages of each process the caster had delivered; of its own, how many it had cast.
-    pub vector: Vec<u32>,
-    /// What was cast.
+pub struct VectorClockMessage<P> {
+    /// Number of messages that the sender had delivered from each process. The sender's own entry is the number that it
+    /// had broadcast.
+    pub vector_clock: Vec<u32>,
+    /// The application payload.
     pub payload: P,
 }
 
-impl<P: fmt::Display> fmt::Display for Vectored<P> {
+impl<P: fmt::Display> fmt::Display for VectorClockMessage<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Data{[")?;
-        for (place, count) in self.vector.iter().enumerate() {
-            let space = if place == 0 { "" } else { " " };
+        for (index, count) in self.vector_clock.iter().enumerate() {
+            let space = if index == 0 { "" } else { " " };
             write!(f, "{space}{count}")?;
         }
         write!(f, "] {}}}", self.payload)
     }
 }
 
-/// One node, over a multicast of the guarantee `G`.
+/// The waiting causal broadcast layer of one process, over a broadcast with guarantee `G`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct CausalWaiting<P, G> {
-    /// How many messages it has cast.
-    cast: u32,
-    /// How many messages of each process it has delivered.
+    /// Number of messages that this process has broadcast (`lsn` in the book).
+    next_seq: u32,
+    /// Number of messages delivered from each process (the vector clock `V` in the book).
     delivered: Vec<u32>,
-    /// What waits for its causes, in the order in which it came.
+    /// Messages that are waiting for their causal predecessors, in arrival order.
     pending: Vec<Pending<P>>,
     guarantee: PhantomData<fn() -> G>,
 }
@@ -51,15 +58,15 @@ pub struct CausalWaiting<P, G> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Pending<P> {
     origin: NodeId,
-    data: Vectored<P>,
+    data: VectorClockMessage<P>,
 }
 
 impl<P, G> CausalWaiting<P, G> {
-    /// A node that has cast and seen nothing.
+    /// Creates the layer with no pending messages.
     #[must_use]
     pub const fn new() -> Self {
         CausalWaiting {
-            cast: 0,
+            next_seq: 0,
             delivered: Vec::new(),
             pending: Vec::new(),
             guarantee: PhantomData,
@@ -75,14 +82,14 @@ impl<P, G> Default for CausalWaiting<P, G> {
 
 impl<P: Payload, G: AtLeast<Reliable>> Protocol for CausalWaiting<P, G> {
     type Offers = Multicast<P, CausalOrder>;
-    type Needs = Multicast<Vectored<P>, G>;
+    type Needs = Multicast<VectorClockMessage<P>, G>;
     type Timer = Never;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => self.delivered = vec![0; fx.nodes() as usize],
-            Event::Request(Cast(payload)) => self.on_cast(payload, fx),
+            Event::Request(Broadcast(payload)) => self.on_broadcast(payload, fx),
             Event::Indication(Deliver { origin, payload }) => self.on_data(origin, payload, fx),
             Event::Timer(never) => match never {},
         }
@@ -90,26 +97,39 @@ impl<P: Payload, G: AtLeast<Reliable>> Protocol for CausalWaiting<P, G> {
 }
 
 impl<P: Payload, G: AtLeast<Reliable>> CausalWaiting<P, G> {
-    fn on_cast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
-        let mut vector = self.delivered.clone();
-        vector[fx.me().index()] = self.cast;
-        self.cast += 1;
-        fx.request(Cast(Vectored { vector, payload }));
+    fn on_broadcast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
+        let mut vector_clock = self.delivered.clone();
+        vector_clock[fx.me().index()] = self.next_seq;
+        self.next_seq += 1;
+        fx.request(Broadcast(VectorClockMessage {
+            vector_clock,
+            payload,
+        }));
     }
 
-    fn on_data(&mut self, origin: NodeId, data: Vectored<P>, fx: &mut impl Effects<Self>) {
-        let fits = data.vector.len() == self.delivered.len() && origin.index() < data.vector.len();
-        // A message of its origin that is no later than the last one delivered has come before.
-        if !fits || data.vector[origin.index()] < self.delivered[origin.index()] {
+    fn on_data(
+        &mut self,
+        origin: NodeId,
+        data: VectorClockMessage<P>,
+        fx: &mut impl Effects<Self>,
+    ) {
+        let is_well_formed = data.vector_clock.len() == self.delivered.len()
+            && origin.index() < data.vector_clock.len();
+        // Reject malformed vector clocks and messages that were already delivered.
+        if !is_well_formed || data.vector_clock[origin.index()] < self.delivered[origin.index()] {
             return fx.mark("causal_vector_refused");
         }
         let pending = Pending { origin, data };
-        if !self.is_due(&pending) {
+        if !self.is_deliverable(&pending) {
             fx.mark("causal_waited");
         }
         self.pending.push(pending);
-        while let Some(place) = self.pending.iter().position(|held| self.is_due(held)) {
-            let Pending { origin, data } = self.pending.remove(place);
+        while let Some(index) = self
+            .pending
+            .iter()
+            .position(|held| self.is_deliverable(held))
+        {
+            let Pending { origin, data } = self.pending.remove(index);
             let count = &mut self.delivered[origin.index()];
             *count = count.saturating_add(1);
             fx.indicate(Deliver {
@@ -119,26 +139,30 @@ impl<P: Payload, G: AtLeast<Reliable>> CausalWaiting<P, G> {
         }
     }
 
-    /// All that may have caused it has been delivered.
-    fn is_due(&self, Pending { origin, data }: &Pending<P>) -> bool {
-        let enough = data.vector.iter().zip(&self.delivered);
+    /// Returns whether all causal predecessors of the message have been delivered.
+    fn is_deliverable(&self, Pending { origin, data }: &Pending<P>) -> bool {
+        let enough = data.vector_clock.iter().zip(&self.delivered);
         let place = origin.index();
-        data.vector[place] == self.delivered[place] && enough.into_iter().all(|(w, v)| w <= v)
+        data.vector_clock[place] == self.delivered[place] && enough.into_iter().all(|(w, v)| w <= v)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
     type Layer = CausalWaiting<char, Reliable>;
 
-    fn data(origin: u32, vector: [u32; 3], payload: char) -> Deliver<Vectored<char>> {
+    fn data(
+        origin: u32,
+        vector_clock: [u32; 3],
+        payload: char,
+    ) -> Deliver<VectorClockMessage<char>> {
         Deliver {
             origin: NodeId(origin),
-            payload: Vectored {
-                vector: vector.into(),
+            payload: VectorClockMessage {
+                vector_clock: vector_clock.into(),
                 payload,
             },
         }
@@ -151,60 +175,63 @@ mod tests {
         })
     }
 
-    /// CRB5: the answer of node 2 comes before the question of node 1 that it has seen.
+    /// CRB5 Causal delivery: node 2's answer arrives before the question from node 1 on which it depends.
     #[test]
-    fn holds_a_message_back_until_its_causes_are_there() {
-        let mut rig = Rig::new(Layer::new());
-        rig.boot();
-        assert_eq!(rig.indication(data(2, [0, 1, 0], 'a')).effects(), []);
-        assert_eq!(rig.marks(), ["causal_waited"]);
+    fn holds_back_until_predecessors_are_delivered() {
+        let mut harness = TestHarness::new(Layer::new());
+        harness.boot();
+        assert_eq!(harness.indication(data(2, [0, 1, 0], 'a')).effects(), []);
+        assert_eq!(harness.marks(), ["causal_waited"]);
         assert_eq!(
-            rig.indication(data(1, [0, 0, 0], 'q')).effects(),
+            harness.indication(data(1, [0, 0, 0], 'q')).effects(),
             [delivered(1, 'q'), delivered(2, 'a')]
         );
     }
 
     #[test]
-    fn does_not_hold_back_what_is_concurrent() {
-        let mut rig = Rig::new(Layer::new());
-        rig.boot();
+    fn delivers_concurrent_messages_immediately() {
+        let mut harness = TestHarness::new(Layer::new());
+        harness.boot();
         for origin in [2, 1] {
             assert_eq!(
-                rig.indication(data(origin, [0; 3], 'x')).effects(),
+                harness.indication(data(origin, [0; 3], 'x')).effects(),
                 [delivered(origin, 'x')]
             );
         }
     }
 
-    /// Its own casts count before they are delivered, those of others when they are.
+    /// The vector clock counts local messages when they are broadcast, and remote messages when they are delivered.
     #[test]
-    fn says_what_may_have_caused_a_cast() {
-        let mut rig = Rig::new(Layer::new());
-        rig.boot().indication(data(1, [0; 3], 'x')).effects();
-        for vector in [[0, 1, 0], [1, 1, 0]] {
-            let vector = vector.into();
+    fn broadcast_carries_vector_clock() {
+        let mut harness = TestHarness::new(Layer::new());
+        harness.boot().indication(data(1, [0; 3], 'x')).effects();
+        for vector_clock in [[0, 1, 0], [1, 1, 0]] {
+            let vector_clock = vector_clock.into();
             let payload = 'y';
             assert_eq!(
-                rig.request(Cast(payload)).effects(),
-                [Effect::Request(Cast(Vectored { vector, payload }))]
+                harness.request(Broadcast(payload)).effects(),
+                [Effect::Request(Broadcast(VectorClockMessage {
+                    vector_clock,
+                    payload
+                }))]
             );
         }
     }
 
     #[test]
-    fn refuses_vectors_that_fit_no_process() {
-        let mut rig = Rig::new(Layer::new());
-        rig.boot().indication(data(1, [0; 3], 'x')).effects();
+    fn rejects_invalid_vector_clocks() {
+        let mut harness = TestHarness::new(Layer::new());
+        harness.boot().indication(data(1, [0; 3], 'x')).effects();
         let short = Deliver {
             origin: NodeId(1),
-            payload: Vectored {
-                vector: [0].into(),
+            payload: VectorClockMessage {
+                vector_clock: [0].into(),
                 payload: 'z',
             },
         };
-        for refused in [short, data(1, [0; 3], 'x'), data(7, [0; 3], 'z')] {
-            assert_eq!(rig.indication(refused).effects(), []);
-            assert_eq!(rig.marks(), ["causal_vector_refused"]);
+        for invalid in [short, data(1, [0; 3], 'x'), data(7, [0; 3], 'z')] {
+            assert_eq!(harness.indication(invalid).effects(), []);
+            assert_eq!(harness.marks(), ["causal_vector_refused"]);
         }
     }
 }

@@ -1,9 +1,17 @@
-//! FIFO-order broadcast by sequence numbers: what a process casts earlier is delivered earlier.
+//! FIFO-order broadcast with sequence numbers. Each sender's messages are delivered in the order in which they were
+//! broadcast.
 //!
-//! Source: Cachin, Guerraoui, Rodrigues, Alg. 3.12. Needs reliable broadcast, offers FIFO order (FRB1 to FRB5).
-//! Cost: that of the broadcast below, in messages and steps; a number a message. Model: that of the broadcast below.
-//! Over best-effort a message that is lost, because its caster crashed half-way, holds up for ever whatever the same
-//! process cast after it. Processes count from their start: after a recovery nobody waits for the right numbers.
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.12. Uses reliable broadcast. Implements FIFO-order reliable
+//! broadcast (FRB1 to FRB5).
+//!
+//! Cost: the same number of messages and message delays as the underlying broadcast, plus one sequence number per
+//! message.
+//!
+//! Model: same as the underlying broadcast.
+//!
+//! Limitations: over best-effort broadcast, a message that is lost when its sender crashes permanently blocks all later
+//! messages from that sender. Sequence numbers are not persisted, so after a restart they no longer match the numbers
+//! that receivers expect.
 
 use alloc::collections::BTreeMap;
 use core::fmt;
@@ -12,48 +20,48 @@ use core::marker::PhantomData;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use crate::multicast::{Cast, Deliver, FifoOrder, Multicast, Reliable};
+use crate::multicast::{Broadcast, Deliver, FifoOrder, Multicast, Reliable};
 
-/// A payload with its place among the casts of its process: what the layer puts on the wire.
+/// The wire message of FIFO broadcast: a payload with a per-sender sequence number.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename = "Data")]
-pub struct Sequenced<P> {
-    /// Its place, from 0.
-    pub number: u32,
-    /// What was cast.
+pub struct FifoMessage<P> {
+    /// The sender's sequence number, starting at 0.
+    pub seq: u32,
+    /// The application payload.
     pub payload: P,
 }
 
-impl<P: fmt::Display> fmt::Display for Sequenced<P> {
+impl<P: fmt::Display> fmt::Display for FifoMessage<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Data{{#{} {}}}", self.number, self.payload)
+        write!(f, "Data{{#{} {}}}", self.seq, self.payload)
     }
 }
 
-/// One node, over a multicast of the guarantee `G`.
+/// The FIFO broadcast layer of one process, over a broadcast with guarantee `G`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct FifoBySequence<P, G> {
-    /// The number of its next cast.
-    next: u32,
-    origins: BTreeMap<NodeId, Line<P>>,
+    /// Sequence number of the next local broadcast (`lsn` in the book).
+    next_seq: u32,
+    origins: BTreeMap<NodeId, HoldBackQueue<P>>,
     guarantee: PhantomData<fn() -> G>,
 }
 
-/// What has come from one origin.
+/// The hold-back queue for one sender.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Line<P> {
-    /// The number of the next delivery.
+struct HoldBackQueue<P> {
+    /// Sequence number of the next message to deliver.
     next: u32,
-    /// What came before its turn.
+    /// Messages that arrived out of order, by sequence number.
     pending: BTreeMap<u32, P>,
 }
 
 impl<P, G> FifoBySequence<P, G> {
-    /// A node that has cast and seen nothing.
+    /// Creates the layer with no pending messages.
     #[must_use]
     pub const fn new() -> Self {
         FifoBySequence {
-            next: 0,
+            next_seq: 0,
             origins: BTreeMap::new(),
             guarantee: PhantomData,
         }
@@ -68,17 +76,17 @@ impl<P, G> Default for FifoBySequence<P, G> {
 
 impl<P: Payload, G: AtLeast<Reliable>> Protocol for FifoBySequence<P, G> {
     type Offers = Multicast<P, FifoOrder>;
-    type Needs = Multicast<Sequenced<P>, G>;
+    type Needs = Multicast<FifoMessage<P>, G>;
     type Timer = Never;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Cast(payload)) => {
-                let number = self.next;
-                self.next += 1;
-                fx.request(Cast(Sequenced { number, payload }));
+            Event::Request(Broadcast(payload)) => {
+                let seq = self.next_seq;
+                self.next_seq += 1;
+                fx.request(Broadcast(FifoMessage { seq, payload }));
             }
             Event::Indication(Deliver { origin, payload }) => self.on_data(origin, payload, fx),
             Event::Timer(never) => match never {},
@@ -87,21 +95,21 @@ impl<P: Payload, G: AtLeast<Reliable>> Protocol for FifoBySequence<P, G> {
 }
 
 impl<P: Payload, G: AtLeast<Reliable>> FifoBySequence<P, G> {
-    fn on_data(&mut self, origin: NodeId, data: Sequenced<P>, fx: &mut impl Effects<Self>) {
-        let line = self.origins.entry(origin).or_insert_with(|| Line {
+    fn on_data(&mut self, origin: NodeId, data: FifoMessage<P>, fx: &mut impl Effects<Self>) {
+        let queue = self.origins.entry(origin).or_insert_with(|| HoldBackQueue {
             next: 0,
             pending: BTreeMap::new(),
         });
-        // Nobody counts as far as the last number: after it there is none to wait for.
-        if data.number < line.next || data.number == u32::MAX {
+        // Reject old messages. Also reject `u32::MAX`, whose successor would overflow.
+        if data.seq < queue.next || data.seq == u32::MAX {
             return fx.mark("fifo_number_refused");
         }
-        if data.number > line.next {
+        if data.seq > queue.next {
             fx.mark("fifo_waited");
         }
-        line.pending.insert(data.number, data.payload);
-        while let Some(payload) = line.pending.remove(&line.next) {
-            line.next += 1;
+        queue.pending.insert(data.seq, data.payload);
+        while let Some(payload) = queue.pending.remove(&queue.next) {
+            queue.next += 1;
             fx.indicate(Deliver { origin, payload });
         }
     }
@@ -110,12 +118,12 @@ impl<P: Payload, G: AtLeast<Reliable>> FifoBySequence<P, G> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
-    fn data(origin: u32, number: u32, payload: char) -> Deliver<Sequenced<char>> {
+    fn data(origin: u32, seq: u32, payload: char) -> Deliver<FifoMessage<char>> {
         Deliver {
             origin: NodeId(origin),
-            payload: Sequenced { number, payload },
+            payload: FifoMessage { seq, payload },
         }
     }
 
@@ -127,40 +135,40 @@ mod tests {
     }
 
     #[test]
-    fn numbers_its_casts() {
-        let mut rig = Rig::new(FifoBySequence::<char, Reliable>::new());
-        for (number, payload) in [(0, 'a'), (1, 'b')] {
+    fn assigns_consecutive_sequence_numbers() {
+        let mut harness = TestHarness::new(FifoBySequence::<char, Reliable>::new());
+        for (seq, payload) in [(0, 'a'), (1, 'b')] {
             assert_eq!(
-                rig.request(Cast(payload)).effects(),
-                [Effect::Request(Cast(Sequenced { number, payload }))]
+                harness.request(Broadcast(payload)).effects(),
+                [Effect::Request(Broadcast(FifoMessage { seq, payload }))]
             );
         }
     }
 
-    /// FRB5: what comes before its turn waits, and each origin has a line of its own.
+    /// FRB5 FIFO delivery: out-of-order messages are held back, independently for each sender.
     #[test]
-    fn holds_back_what_comes_before_its_turn() {
-        let mut rig = Rig::new(FifoBySequence::<char, Reliable>::new());
-        assert_eq!(rig.indication(data(1, 1, 'b')).effects(), []);
-        assert_eq!(rig.indication(data(1, 2, 'c')).effects(), []);
-        assert_eq!(rig.marks(), ["fifo_waited", "fifo_waited"]);
+    fn holds_back_out_of_order_messages() {
+        let mut harness = TestHarness::new(FifoBySequence::<char, Reliable>::new());
+        assert_eq!(harness.indication(data(1, 1, 'b')).effects(), []);
+        assert_eq!(harness.indication(data(1, 2, 'c')).effects(), []);
+        assert_eq!(harness.marks(), ["fifo_waited", "fifo_waited"]);
         assert_eq!(
-            rig.indication(data(2, 0, 'x')).effects(),
+            harness.indication(data(2, 0, 'x')).effects(),
             [delivered(2, 'x')]
         );
         assert_eq!(
-            rig.indication(data(1, 0, 'a')).effects(),
+            harness.indication(data(1, 0, 'a')).effects(),
             [delivered(1, 'a'), delivered(1, 'b'), delivered(1, 'c')]
         );
     }
 
     #[test]
-    fn refuses_numbers_that_nobody_can_have_reached() {
-        let mut rig = Rig::new(FifoBySequence::<char, Reliable>::new());
-        rig.indication(data(1, 0, 'a')).effects();
-        for number in [0, u32::MAX] {
-            assert_eq!(rig.indication(data(1, number, 'z')).effects(), []);
-            assert_eq!(rig.marks(), ["fifo_number_refused"]);
+    fn rejects_old_and_maximum_sequence_numbers() {
+        let mut harness = TestHarness::new(FifoBySequence::<char, Reliable>::new());
+        harness.indication(data(1, 0, 'a')).effects();
+        for seq in [0, u32::MAX] {
+            assert_eq!(harness.indication(data(1, seq, 'z')).effects(), []);
+            assert_eq!(harness.marks(), ["fifo_number_refused"]);
         }
     }
 }

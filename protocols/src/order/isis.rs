@@ -1,9 +1,14 @@
-//! Total-order broadcast by agreement on priorities: every process proposes one, and the highest is final.
+//! ISIS total-order broadcast (ABCAST). Every process proposes a priority for a message, and the highest proposal
+//! becomes its final priority.
 //!
-//! Source: Skeen; Birman, Joseph 1987 (ABCAST of ISIS); Coulouris, Dollimore, Kindberg, Blair 2011, sec. 15.4.3. Needs
-//! perfect links beside a multicast, offers total order (TOB1 to TOB5) as long as nobody crashes.
-//! Cost over best-effort: 3(N−1) messages a cast, 3 steps. Model: no crash, for there is no view change here: a caster
-//! that crashes before its final priority has left holds up everybody, and so does any process that does not propose.
+//! Source: Skeen's algorithm, as described by Birman and Joseph 1987; Coulouris, Dollimore, Kindberg and Blair 2011,
+//! §15.4.3. Uses perfect links and a broadcast layer. Implements total-order broadcast (TOB1 to TOB5) if no process
+//! crashes.
+//!
+//! Cost over best-effort broadcast: 3(N−1) messages per broadcast and three message delays.
+//!
+//! Model: no crashes, because view changes are not implemented. All processes block if a sender crashes before it sends
+//! the final priority, or if any process fails to propose.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::fmt;
@@ -12,54 +17,54 @@ use core::marker::PhantomData;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use crate::multicast::{BestEffort, Cast, Deliver, Multicast, TotalOrder};
+use crate::multicast::{BestEffort, Broadcast, Deliver, Multicast, TotalOrder};
 
-/// A place in the order: the number decides, and between equal ones the process that proposed it.
+/// A position in the total order. Priorities are compared by number, and the proposer's ID breaks ties.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Priority {
-    /// Higher than all that its proposer knew of.
+    /// A number greater than any that the proposer had proposed or seen as final.
     pub number: u32,
-    /// Who proposed it.
-    pub by: NodeId,
+    /// The process that proposed the number.
+    pub proposer: NodeId,
 }
 
 impl fmt::Display for Priority {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.number, self.by.0)
+        write!(f, "{}.{}", self.number, self.proposer.0)
     }
 }
 
-/// To the caster of a message: a place that its sender could give it.
+/// A proposed priority, sent by a receiver to the sender of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename = "Propose")]
-pub struct Proposal {
-    /// Which of the caster's messages.
+pub struct PriorityProposal {
+    /// The sender's sequence number for the message.
     pub seq: u32,
-    /// The proposal.
+    /// The proposed priority number.
     pub number: u32,
 }
 
-impl fmt::Display for Proposal {
+impl fmt::Display for PriorityProposal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Propose{{{} {}}}", self.seq, self.number)
     }
 }
 
-/// What the caster of a message tells everybody.
+/// A message that the sender broadcasts to all processes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum IsisMessage<P> {
-    /// The message.
+    /// A new message, which requests priority proposals.
     Data {
-        /// Which of the caster's messages.
+        /// The sender's sequence number for the message.
         seq: u32,
-        /// What was cast.
+        /// The application payload.
         payload: P,
     },
-    /// Its place.
+    /// The final (agreed) priority of a message.
     Final {
-        /// Which of the caster's messages.
+        /// The sender's sequence number for the message.
         seq: u32,
-        /// The highest of all proposals.
+        /// The highest proposed priority.
         priority: Priority,
     },
 }
@@ -73,50 +78,52 @@ impl<P: fmt::Display> fmt::Display for IsisMessage<P> {
     }
 }
 
-/// Nobody counts that far: who says so lies, and might leave no number to count to.
-const NEVER: u32 = u32::MAX / 2;
+/// Upper bound on valid priority numbers. No correct process reaches it, and accepting larger values could overflow the
+/// counter.
+const PRIORITY_LIMIT: u32 = u32::MAX / 2;
 
-/// One node, over a link and a multicast of the guarantee `G`.
+/// The ISIS total-order broadcast layer of one process, over a link and a broadcast with guarantee `G`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Isis<P, G> {
-    /// How many messages it has cast.
-    cast: u32,
-    /// The highest number that it has proposed or seen agreed on.
-    highest: u32,
-    /// What it has cast and nobody has agreed on yet.
-    open: BTreeMap<u32, Proposals>,
-    /// What it has not delivered, by priority: the proposed one, then the final one.
-    queue: BTreeMap<Priority, QueuedMessage<P>>,
-    /// Where in the queue a message stands.
-    places: BTreeMap<MsgId, Priority>,
+    /// Sequence number of the next local broadcast.
+    next_seq: u32,
+    /// The highest priority number that this process has proposed or seen as final.
+    highest_priority: u32,
+    /// Proposals for local broadcasts that have no final priority yet, by sequence number.
+    proposals: BTreeMap<u32, Proposals>,
+    /// The hold-back queue. Undelivered messages are ordered by their final priority or, until that is known, by the
+    /// local proposal.
+    hold_back_queue: BTreeMap<Priority, QueuedMessage<P>>,
+    /// The current priority of each queued message.
+    priorities: BTreeMap<MsgId, Priority>,
     guarantee: PhantomData<fn() -> G>,
 }
 
-/// What has been proposed for one message.
+/// The highest proposal for one message and the processes that have proposed so far.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Proposals {
     highest: Priority,
-    by: BTreeSet<NodeId>,
+    proposers: BTreeSet<NodeId>,
 }
 
-/// A message in the queue.
+/// An entry in the hold-back queue.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct QueuedMessage<P> {
     id: MsgId,
     payload: P,
-    is_final: bool,
+    is_deliverable: bool,
 }
 
 impl<P, G> Isis<P, G> {
-    /// A node that has cast and seen nothing.
+    /// Creates the layer with an empty hold-back queue.
     #[must_use]
     pub const fn new() -> Self {
         Isis {
-            cast: 0,
-            highest: 0,
-            open: BTreeMap::new(),
-            queue: BTreeMap::new(),
-            places: BTreeMap::new(),
+            next_seq: 0,
+            highest_priority: 0,
+            proposals: BTreeMap::new(),
+            hold_back_queue: BTreeMap::new(),
+            priorities: BTreeMap::new(),
             guarantee: PhantomData,
         }
     }
@@ -130,23 +137,23 @@ impl<P, G> Default for Isis<P, G> {
 
 impl<P: Payload, G: AtLeast<BestEffort>> Protocol for Isis<P, G> {
     type Offers = Multicast<P, TotalOrder>;
-    type Needs = EitherPort<Link<Proposal, Perfect>, Multicast<IsisMessage<P>, G>>;
+    type Needs = EitherPort<Link<PriorityProposal, Perfect>, Multicast<IsisMessage<P>, G>>;
     type Timer = Never;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Cast(payload)) => {
-                let seq = self.cast;
-                self.cast += 1;
+            Event::Request(Broadcast(payload)) => {
+                let seq = self.next_seq;
+                self.next_seq += 1;
                 let highest = Priority {
                     number: 0,
-                    by: NodeId(0),
+                    proposer: NodeId(0),
                 };
-                let by = BTreeSet::new();
-                self.open.insert(seq, Proposals { highest, by });
-                fx.request(Either::Right(Cast(IsisMessage::Data { seq, payload })));
+                let proposers = BTreeSet::new();
+                self.proposals.insert(seq, Proposals { highest, proposers });
+                fx.request(Either::Right(Broadcast(IsisMessage::Data { seq, payload })));
             }
             Event::Indication(Either::Left(Arrival { from, msg })) => {
                 self.on_proposal(from, msg, fx);
@@ -166,66 +173,84 @@ impl<P: Payload, G: AtLeast<BestEffort>> Protocol for Isis<P, G> {
 
 impl<P: Payload, G: AtLeast<BestEffort>> Isis<P, G> {
     fn on_data(&mut self, id: MsgId, payload: P, fx: &mut impl Effects<Self>) {
-        if self.places.contains_key(&id) {
+        if self.priorities.contains_key(&id) {
             return fx.mark("isis_refused");
         }
-        self.highest += 1;
-        let (number, by) = (self.highest, fx.me());
-        let priority = Priority { number, by };
-        self.places.insert(id, priority);
-        let is_final = false;
-        self.queue.insert(
+        self.highest_priority += 1;
+        let (number, proposer) = (self.highest_priority, fx.me());
+        let priority = Priority { number, proposer };
+        self.priorities.insert(id, priority);
+        let is_deliverable = false;
+        self.hold_back_queue.insert(
             priority,
             QueuedMessage {
                 id,
                 payload,
-                is_final,
+                is_deliverable,
             },
         );
         let seq = id.seq;
         fx.request(Either::Left(Transmit {
             to: id.origin.into(),
-            msg: Proposal { seq, number },
+            msg: PriorityProposal { seq, number },
         }));
     }
 
-    fn on_proposal(&mut self, from: NodeId, proposal: Proposal, fx: &mut impl Effects<Self>) {
-        let Proposal { seq, number } = proposal;
+    fn on_proposal(
+        &mut self,
+        from: NodeId,
+        proposal: PriorityProposal,
+        fx: &mut impl Effects<Self>,
+    ) {
+        let PriorityProposal { seq, number } = proposal;
         let nodes = fx.nodes() as usize;
-        let Some(ballot) = self.open.get_mut(&seq) else {
+        let Some(proposals) = self.proposals.get_mut(&seq) else {
             return fx.mark("isis_refused");
         };
-        ballot.highest = ballot.highest.max(Priority { number, by: from });
-        ballot.by.insert(from);
-        if ballot.by.len() == nodes {
-            let priority = ballot.highest;
-            self.open.remove(&seq);
+        proposals.highest = proposals.highest.max(Priority {
+            number,
+            proposer: from,
+        });
+        proposals.proposers.insert(from);
+        if proposals.proposers.len() == nodes {
+            let priority = proposals.highest;
+            self.proposals.remove(&seq);
             fx.mark("isis_agreed");
-            fx.request(Either::Right(Cast(IsisMessage::Final { seq, priority })));
+            fx.request(Either::Right(Broadcast(IsisMessage::Final {
+                seq,
+                priority,
+            })));
         }
     }
 
     fn on_final(&mut self, id: MsgId, priority: Priority, fx: &mut impl Effects<Self>) {
-        // A final priority is no lower than any proposal, and no two messages have the same.
-        let is_possible = |proposed: &Priority| {
-            let is_free = *proposed == priority || !self.queue.contains_key(&priority);
-            *proposed <= priority && priority.number < NEVER && is_free
+        // A valid final priority is at least as high as every proposal and is unique to its message.
+        let is_valid = |proposed: &Priority| {
+            let is_unique = *proposed == priority || !self.hold_back_queue.contains_key(&priority);
+            *proposed <= priority && priority.number < PRIORITY_LIMIT && is_unique
         };
-        let Some(proposed) = self.places.get(&id).copied().filter(is_possible) else {
+        let Some(proposed) = self.priorities.get(&id).copied().filter(is_valid) else {
             return fx.mark("isis_refused");
         };
-        self.highest = self.highest.max(priority.number);
-        let mut held = self.queue.remove(&proposed).expect("it has a place");
-        held.is_final = true;
-        self.places.insert(id, priority);
-        self.queue.insert(priority, held);
-        while let Some(head) = self.queue.first_entry().filter(|head| head.get().is_final) {
+        self.highest_priority = self.highest_priority.max(priority.number);
+        let mut queued = self
+            .hold_back_queue
+            .remove(&proposed)
+            .expect("every message with a priority is in the hold-back queue");
+        queued.is_deliverable = true;
+        self.priorities.insert(id, priority);
+        self.hold_back_queue.insert(priority, queued);
+        while let Some(head) = self
+            .hold_back_queue
+            .first_entry()
+            .filter(|head| head.get().is_deliverable)
+        {
             let QueuedMessage { id, payload, .. } = head.remove();
-            self.places.remove(&id);
+            self.priorities.remove(&id);
             let origin = id.origin;
             fx.indicate(Deliver { origin, payload });
         }
-        if !self.queue.is_empty() {
+        if !self.hold_back_queue.is_empty() {
             fx.mark("isis_waited");
         }
     }
@@ -234,14 +259,14 @@ impl<P: Payload, G: AtLeast<BestEffort>> Isis<P, G> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
     type Layer = Isis<char, BestEffort>;
 
-    fn rig() -> Rig<Layer> {
-        let mut rig = Rig::new(Layer::new());
-        rig.boot();
-        rig
+    fn setup() -> TestHarness<Layer> {
+        let mut harness = TestHarness::new(Layer::new());
+        harness.boot();
+        harness
     }
 
     fn data(from: u32, seq: u32, payload: char) -> Ind<<Layer as Protocol>::Needs> {
@@ -250,9 +275,9 @@ mod tests {
         Either::Right(Deliver { origin, payload })
     }
 
-    fn agreed(from: u32, seq: u32, number: u32, by: u32) -> Ind<<Layer as Protocol>::Needs> {
-        let by = NodeId(by);
-        let priority = Priority { number, by };
+    fn agreed(from: u32, seq: u32, number: u32, proposer: u32) -> Ind<<Layer as Protocol>::Needs> {
+        let proposer = NodeId(proposer);
+        let priority = Priority { number, proposer };
         let payload = IsisMessage::Final { seq, priority };
         let origin = NodeId(from);
         Either::Right(Deliver { origin, payload })
@@ -260,7 +285,7 @@ mod tests {
 
     fn proposes(to: u32, seq: u32, number: u32) -> Effect<Layer> {
         let to = NodeId(to).into();
-        let msg = Proposal { seq, number };
+        let msg = PriorityProposal { seq, number };
         Effect::Request(Either::Left(Transmit { to, msg }))
     }
 
@@ -269,78 +294,78 @@ mod tests {
         Effect::Indicate(Deliver { origin, payload })
     }
 
-    /// Numbers go up: above all that it has proposed, and above all that were agreed on.
+    /// A proposal exceeds all earlier local proposals and all final priorities seen so far.
     #[test]
-    fn proposes_a_number_above_all_it_knows() {
-        let mut rig = rig();
+    fn proposal_exceeds_all_known_priorities() {
+        let mut harness = setup();
         assert_eq!(
-            rig.indication(data(1, 0, 'a')).effects(),
+            harness.indication(data(1, 0, 'a')).effects(),
             [proposes(1, 0, 1)]
         );
         assert_eq!(
-            rig.indication(data(2, 0, 'b')).effects(),
+            harness.indication(data(2, 0, 'b')).effects(),
             [proposes(2, 0, 2)]
         );
-        rig.indication(agreed(1, 0, 7, 2)).effects();
+        harness.indication(agreed(1, 0, 7, 2)).effects();
         assert_eq!(
-            rig.indication(data(1, 1, 'c')).effects(),
+            harness.indication(data(1, 1, 'c')).effects(),
             [proposes(1, 1, 8)]
         );
     }
 
-    /// The caster takes the highest proposal of all; of two equal ones that of the process with the higher number.
+    /// The sender selects the highest proposal. The higher process ID wins a tie.
     #[test]
-    fn the_highest_proposal_is_final() {
-        let mut rig = rig();
-        rig.request(Cast('x')).effects();
+    fn highest_proposal_becomes_final() {
+        let mut harness = setup();
+        harness.request(Broadcast('x')).effects();
         let proposed = |from, number| {
-            let msg = Proposal { seq: 0, number };
+            let msg = PriorityProposal { seq: 0, number };
             let from = NodeId(from);
             Either::Left(Arrival { from, msg })
         };
-        rig.indication(proposed(2, 4));
-        rig.indication(proposed(1, 4));
-        assert_eq!(rig.effects(), []);
+        harness.indication(proposed(2, 4));
+        harness.indication(proposed(1, 4));
+        assert_eq!(harness.effects(), []);
         let priority = Priority {
             number: 4,
-            by: NodeId(2),
+            proposer: NodeId(2),
         };
-        let cast = IsisMessage::Final { seq: 0, priority };
+        let final_message = IsisMessage::Final { seq: 0, priority };
         assert_eq!(
-            rig.indication(proposed(0, 1)).effects(),
-            [Effect::Request(Either::Right(Cast(cast)))]
+            harness.indication(proposed(0, 1)).effects(),
+            [Effect::Request(Either::Right(Broadcast(final_message)))]
         );
-        rig.marks();
-        rig.indication(proposed(0, 1));
-        assert_eq!(rig.marks(), ["isis_refused"]);
+        harness.marks();
+        harness.indication(proposed(0, 1));
+        assert_eq!(harness.marks(), ["isis_refused"]);
     }
 
-    /// TOB5: a message that could still get a lower place holds up one that has its place.
+    /// TOB5 Total order: a message with a final priority waits for any message that could still be ordered before it.
     #[test]
-    fn waits_for_what_may_come_first() {
-        let mut rig = rig();
-        rig.indication(data(1, 0, 'a'));
-        rig.indication(data(2, 0, 'b')).effects();
-        assert_eq!(rig.indication(agreed(2, 0, 2, 0)).effects(), []);
-        assert_eq!(rig.marks(), ["isis_waited"]);
+    fn undeliverable_head_blocks_queue() {
+        let mut harness = setup();
+        harness.indication(data(1, 0, 'a'));
+        harness.indication(data(2, 0, 'b')).effects();
+        assert_eq!(harness.indication(agreed(2, 0, 2, 0)).effects(), []);
+        assert_eq!(harness.marks(), ["isis_waited"]);
         assert_eq!(
-            rig.indication(agreed(1, 0, 3, 1)).effects(),
+            harness.indication(agreed(1, 0, 3, 1)).effects(),
             [delivered(2, 'b'), delivered(1, 'a')]
         );
     }
 
     #[test]
-    fn refuses_places_that_nobody_can_have_agreed_on() {
-        let mut rig = rig();
-        rig.indication(data(1, 0, 'a')).effects();
-        for refused in [
+    fn rejects_invalid_final_priority_and_duplicate_data() {
+        let mut harness = setup();
+        harness.indication(data(1, 0, 'a')).effects();
+        for invalid in [
             agreed(2, 0, 5, 1),
             agreed(1, 0, 0, 1),
             agreed(1, 0, u32::MAX, 1),
             data(1, 0, 'a'),
         ] {
-            assert_eq!(rig.indication(refused).effects(), []);
-            assert_eq!(rig.marks(), ["isis_refused"]);
+            assert_eq!(harness.indication(invalid).effects(), []);
+            assert_eq!(harness.marks(), ["isis_refused"]);
         }
     }
 }

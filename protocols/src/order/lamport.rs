@@ -1,10 +1,16 @@
-//! Total-order broadcast by Lamport's timestamps: deliver the oldest message once everybody is known to be past it.
+//! Total-order broadcast with Lamport timestamps. A process delivers the oldest message once it has received a later
+//! timestamp from every other process.
 //!
-//! Source: Lamport 1978 (the ordering of requests); Attiya, Welch 2004, sec. 8.1. Needs FIFO links, offers total order (TOB1
-//! to TOB5) as long as nobody crashes; the order is a causal one too. Cost: N(N−1) messages a cast, 2 steps: the
-//! message, which doubles as its sender's acknowledgement, and one of each other process to all. Model: no crash;
-//! after the first one nothing is delivered any more. Over links that reorder, an acknowledgement that overtakes an older
-//! message of its sender hides that: the order is lost.
+//! Source: Lamport 1978 (the total ordering of requests); Attiya and Welch 2004, §8.1. Uses FIFO links. Implements
+//! total-order broadcast (TOB1 to TOB5) if no process crashes. The order also respects causality.
+//!
+//! Cost: N(N−1) messages per broadcast and two message delays. Every receiver sends an acknowledgment to all other
+//! processes. The message itself serves as the sender's acknowledgment.
+//!
+//! Model: no crashes. Delivery stops after the first crash.
+//!
+//! Limitations: without FIFO links, an acknowledgment can arrive before an older message from the same process. The
+//! receiver may then deliver later messages first, which violates total order.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
@@ -14,61 +20,62 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use crate::multicast::{Cast, Deliver, Multicast, TotalOrder};
+use crate::multicast::{Broadcast, Deliver, Multicast, TotalOrder};
 
-/// What the layer puts on the wire. Every message says how far its sender's clock has come.
+/// A wire message of Lamport total-order broadcast. Every message carries its sender's logical clock.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Timestamped<P> {
-    /// A cast.
+pub enum LamportOrderMessage<P> {
+    /// A broadcast message.
     Data {
-        /// The clock of the caster: the place of the message, together with who cast it.
+        /// The sender's logical clock. Together with the sender's ID, it determines the delivery order.
         time: u64,
-        /// What was cast.
+        /// The application payload.
         payload: P,
     },
-    /// An answer to a cast.
+    /// An acknowledgment of a broadcast message.
     Ack {
-        /// The clock of the sender: later than the message that it answers.
+        /// The logical clock of the acknowledging process, which is greater than the message's timestamp.
         time: u64,
     },
 }
 
-impl<P: fmt::Display> fmt::Display for Timestamped<P> {
+impl<P: fmt::Display> fmt::Display for LamportOrderMessage<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Timestamped::Data { time, payload } => write!(f, "Data{{@{time} {payload}}}"),
-            Timestamped::Ack { time } => write!(f, "Ack{{@{time}}}"),
+            LamportOrderMessage::Data { time, payload } => write!(f, "Data{{@{time} {payload}}}"),
+            LamportOrderMessage::Ack { time } => write!(f, "Ack{{@{time}}}"),
         }
     }
 }
 
-/// No clock that ticks once a message ever gets there: who says so lies, and might stop the clocks of all.
-const NEVER: u64 = u64::MAX / 2;
+/// Upper bound on valid timestamps. No correct clock reaches it, and accepting larger values could overflow every
+/// clock.
+const TIMESTAMP_LIMIT: u64 = u64::MAX / 2;
 
-/// A place in the order: the time decides, and between equal times who cast it.
+/// A position in the total order. Keys are compared by timestamp, and the sender's ID breaks ties.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-struct Stamp {
+struct OrderKey {
     time: u64,
     origin: NodeId,
 }
 
-/// One node.
+/// The Lamport total-order broadcast layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LamportOrder<P> {
     clock: u64,
-    /// How far the clock of each process had come when it sent what came last.
-    heard: Vec<u64>,
-    /// What it has not delivered.
-    queue: BTreeMap<Stamp, P>,
+    /// The highest timestamp received from each process.
+    latest_timestamps: Vec<u64>,
+    /// Undelivered messages in delivery order.
+    queue: BTreeMap<OrderKey, P>,
 }
 
 impl<P> LamportOrder<P> {
-    /// A node that has cast and seen nothing.
+    /// Creates the layer with its clock at zero.
     #[must_use]
     pub const fn new() -> Self {
         LamportOrder {
             clock: 0,
-            heard: Vec::new(),
+            latest_timestamps: Vec::new(),
             queue: BTreeMap::new(),
         }
     }
@@ -82,14 +89,14 @@ impl<P> Default for LamportOrder<P> {
 
 impl<P: Payload> Protocol for LamportOrder<P> {
     type Offers = Multicast<P, TotalOrder>;
-    type Needs = Link<Timestamped<P>, Fifo>;
+    type Needs = Link<LamportOrderMessage<P>, Fifo>;
     type Timer = Never;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(_) => self.heard = vec![0; fx.nodes() as usize],
-            Event::Request(Cast(payload)) => self.on_cast(payload, fx),
+            Event::Boot(_) => self.latest_timestamps = vec![0; fx.nodes() as usize],
+            Event::Request(Broadcast(payload)) => self.on_broadcast(payload, fx),
             Event::Indication(Arrival { from, msg }) => self.on_message(from, msg, fx),
             Event::Timer(never) => match never {},
         }
@@ -97,52 +104,60 @@ impl<P: Payload> Protocol for LamportOrder<P> {
 }
 
 impl<P: Payload> LamportOrder<P> {
-    fn on_cast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
+    fn on_broadcast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
         self.clock += 1;
         let (time, origin) = (self.clock, fx.me());
-        self.queue.insert(Stamp { time, origin }, payload.clone());
-        fx.send(Group::Others, Timestamped::Data { time, payload });
+        self.queue
+            .insert(OrderKey { time, origin }, payload.clone());
+        fx.send(Group::Others, LamportOrderMessage::Data { time, payload });
         self.deliver(fx);
     }
 
-    fn on_message(&mut self, from: NodeId, msg: Timestamped<P>, fx: &mut impl Effects<Self>) {
-        let (Timestamped::Data { time, .. } | Timestamped::Ack { time }) = msg;
-        let in_order = (self.heard.get(from.index())).is_some_and(|heard| *heard < time);
+    fn on_message(
+        &mut self,
+        from: NodeId,
+        msg: LamportOrderMessage<P>,
+        fx: &mut impl Effects<Self>,
+    ) {
+        let (LamportOrderMessage::Data { time, .. } | LamportOrderMessage::Ack { time }) = msg;
+        let in_order =
+            (self.latest_timestamps.get(from.index())).is_some_and(|latest| *latest < time);
         if !in_order {
-            // Over FIFO links clocks only go up.
+            // Over FIFO links, the timestamps from one process strictly increase.
             fx.mark("lamport_out_of_order");
         }
-        if time > NEVER || from.index() >= self.heard.len() {
+        if time > TIMESTAMP_LIMIT || from.index() >= self.latest_timestamps.len() {
             return fx.mark("lamport_refused");
         }
-        let heard = &mut self.heard[from.index()];
-        *heard = time.max(*heard);
+        let latest = &mut self.latest_timestamps[from.index()];
+        *latest = time.max(*latest);
         self.clock = time.max(self.clock);
-        if let Timestamped::Data { payload, .. } = msg {
+        if let LamportOrderMessage::Data { payload, .. } = msg {
             self.clock += 1;
             let origin = from;
-            self.queue.insert(Stamp { time, origin }, payload);
-            fx.send(Group::Others, Timestamped::Ack { time: self.clock });
+            self.queue.insert(OrderKey { time, origin }, payload);
+            fx.send(Group::Others, LamportOrderMessage::Ack { time: self.clock });
         }
         self.deliver(fx);
     }
 
-    /// Delivers the oldest messages, as long as everybody else is known to be past them.
+    /// Delivers messages from the head of the queue while they are stable, that is, while no process can still send an
+    /// earlier message.
     fn deliver(&mut self, fx: &mut impl Effects<Self>) {
         let me = fx.me();
-        while let Some((stamp, _)) = self.queue.first_key_value() {
-            let stamp = *stamp;
-            let mut others = (0..).map(NodeId).zip(&self.heard);
-            // Whoever cast it is past it by that.
-            let all_past = others.all(|(origin, time)| {
+        while let Some((key, _)) = self.queue.first_key_value() {
+            let key = *key;
+            let mut others = (0..).map(NodeId).zip(&self.latest_timestamps);
+            // The message itself serves as its sender's acknowledgment.
+            let is_stable = others.all(|(origin, time)| {
                 let time = *time;
-                origin == me || origin == stamp.origin || Stamp { time, origin } > stamp
+                origin == me || origin == key.origin || OrderKey { time, origin } > key
             });
-            if !all_past {
+            if !is_stable {
                 return;
             }
-            if let Some(payload) = self.queue.remove(&stamp) {
-                let origin = stamp.origin;
+            if let Some(payload) = self.queue.remove(&key) {
+                let origin = key.origin;
                 fx.indicate(Deliver { origin, payload });
             }
         }
@@ -152,29 +167,29 @@ impl<P: Payload> LamportOrder<P> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
     type Layer = LamportOrder<char>;
 
-    fn rig() -> Rig<Layer> {
-        let mut rig = Rig::new(Layer::new());
-        rig.boot();
-        rig
+    fn setup() -> TestHarness<Layer> {
+        let mut harness = TestHarness::new(Layer::new());
+        harness.boot();
+        harness
     }
 
-    fn data(from: u32, time: u64, payload: char) -> Arrival<Timestamped<char>> {
+    fn data(from: u32, time: u64, payload: char) -> Arrival<LamportOrderMessage<char>> {
         let from = NodeId(from);
-        let msg = Timestamped::Data { time, payload };
+        let msg = LamportOrderMessage::Data { time, payload };
         Arrival { from, msg }
     }
 
-    fn ack(from: u32, time: u64) -> Arrival<Timestamped<char>> {
+    fn ack(from: u32, time: u64) -> Arrival<LamportOrderMessage<char>> {
         let from = NodeId(from);
-        let msg = Timestamped::Ack { time };
+        let msg = LamportOrderMessage::Ack { time };
         Arrival { from, msg }
     }
 
-    fn sends(msg: Timestamped<char>) -> Effect<Layer> {
+    fn sends(msg: LamportOrderMessage<char>) -> Effect<Layer> {
         let to = Group::Others;
         Effect::Request(Transmit { to, msg })
     }
@@ -184,54 +199,57 @@ mod tests {
         Effect::Indicate(Deliver { origin, payload })
     }
 
-    /// Its own message is delivered when the others have answered it.
+    /// A local message is delivered once all other processes have acknowledged it.
     #[test]
-    fn delivers_once_everybody_is_past_it() {
-        let mut rig = rig();
-        let sent = rig.request(Cast('x')).effects();
+    fn delivers_after_all_acknowledgments() {
+        let mut harness = setup();
+        let sent = harness.request(Broadcast('x')).effects();
         let (time, payload) = (1, 'x');
-        assert_eq!(sent, [sends(Timestamped::Data { time, payload })]);
-        assert_eq!(rig.indication(ack(1, 2)).effects(), []);
-        assert_eq!(rig.indication(ack(2, 2)).effects(), [delivered(0, 'x')]);
+        assert_eq!(sent, [sends(LamportOrderMessage::Data { time, payload })]);
+        assert_eq!(harness.indication(ack(1, 2)).effects(), []);
+        assert_eq!(harness.indication(ack(2, 2)).effects(), [delivered(0, 'x')]);
     }
 
-    /// The message is its sender's answer to itself: with two others, one more answer is enough.
+    /// The message serves as its sender's acknowledgment, so in a group of three only one more acknowledgment is
+    /// needed.
     #[test]
-    fn a_message_doubles_as_its_senders_answer() {
-        let mut rig = rig();
-        let answered = rig.indication(data(1, 1, 'x')).effects();
-        assert_eq!(answered, [sends(Timestamped::Ack { time: 2 })]);
-        assert_eq!(rig.indication(ack(2, 2)).effects(), [delivered(1, 'x')]);
+    fn message_counts_as_sender_acknowledgment() {
+        let mut harness = setup();
+        let effects = harness.indication(data(1, 1, 'x')).effects();
+        assert_eq!(effects, [sends(LamportOrderMessage::Ack { time: 2 })]);
+        assert_eq!(harness.indication(ack(2, 2)).effects(), [delivered(1, 'x')]);
     }
 
-    /// TOB5: of two at one time that of the process with the lower number comes first, whichever arrived first.
+    /// TOB5 Total order: for equal timestamps, the lower process ID comes first, regardless of arrival order.
     #[test]
-    fn timestamps_decide() {
-        let mut rig = rig();
-        rig.indication(data(2, 1, 'b')).effects();
-        let second = rig.indication(data(1, 1, 'a')).effects();
-        let answer = sends(Timestamped::Ack { time: 3 });
-        assert_eq!(second, [answer, delivered(1, 'a')]);
-        assert_eq!(rig.indication(ack(1, 2)).effects(), [delivered(2, 'b')]);
+    fn sender_id_breaks_timestamp_ties() {
+        let mut harness = setup();
+        harness.indication(data(2, 1, 'b')).effects();
+        let second = harness.indication(data(1, 1, 'a')).effects();
+        let acknowledgment = sends(LamportOrderMessage::Ack { time: 3 });
+        assert_eq!(second, [acknowledgment, delivered(1, 'a')]);
+        assert_eq!(harness.indication(ack(1, 2)).effects(), [delivered(2, 'b')]);
     }
 
-    /// Without FIFO links: node 1 seems to be past everything, although a message of it is still on the way.
+    /// Without FIFO links, node 1's acknowledgment makes the queue look stable while an older message from node 1 is
+    /// still in flight.
     #[test]
-    fn an_answer_that_overtakes_a_message_hides_it() {
-        let mut rig = rig();
-        rig.request(Cast('x')).effects();
-        rig.indication(ack(2, 2));
-        assert_eq!(rig.indication(ack(1, 2)).effects(), [delivered(0, 'x')]);
-        rig.marks();
-        // It was cast before the answer, and at another node with the same time would come after.
-        rig.indication(data(1, 1, 'y'));
-        assert_eq!(rig.marks(), ["lamport_out_of_order"]);
+    fn detects_ack_reordered_before_data() {
+        let mut harness = setup();
+        harness.request(Broadcast('x')).effects();
+        harness.indication(ack(2, 2));
+        assert_eq!(harness.indication(ack(1, 2)).effects(), [delivered(0, 'x')]);
+        harness.marks();
+        // Node 1 sent this message before its acknowledgment. It has the same timestamp as 'x', so the sender IDs
+        // determine the order.
+        harness.indication(data(1, 1, 'y'));
+        assert_eq!(harness.marks(), ["lamport_out_of_order"]);
     }
 
     #[test]
-    fn no_message_stops_the_clock() {
-        let mut rig = rig();
-        assert_eq!(rig.indication(data(1, u64::MAX, 'x')).effects(), []);
-        assert_eq!(rig.marks(), ["lamport_refused"]);
+    fn rejects_timestamp_above_limit() {
+        let mut harness = setup();
+        assert_eq!(harness.indication(data(1, u64::MAX, 'x')).effects(), []);
+        assert_eq!(harness.marks(), ["lamport_refused"]);
     }
 }

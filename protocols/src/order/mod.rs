@@ -1,7 +1,7 @@
-//! Ordered multicast (CGR ch. 3.9, 6.1): in the order of each caster, of causes, or one for all.
+//! FIFO, causal and total-order broadcast (Cachin, Guerraoui and Rodrigues, §3.9 and §6.1).
 //!
-//! An order is a layer of its own over a multicast, or over one beside a link; what that multicast is, is a choice. The
-//! properties that judge the orders are with those of the other [multicasts](crate::multicast::property).
+//! Each ordering algorithm is a separate layer over a configurable broadcast algorithm, a point-to-point link, or both.
+//! The checkers for the ordering properties are in [`multicast::property`](crate::multicast::property).
 
 mod causal_past;
 mod causal_waiting;
@@ -10,9 +10,9 @@ mod isis;
 mod lamport;
 mod sequencer;
 
-pub use causal_past::{CausalPast, WithPast};
-pub use causal_waiting::{CausalWaiting, Vectored};
-pub use fifo::{FifoBySequence, Sequenced};
-pub use isis::{Isis, IsisMessage, Priority, Proposal};
-pub use lamport::{LamportOrder, Timestamped};
-pub use sequencer::{FixedSequencer, Form, Numbering, Request};
+pub use causal_past::{CausalPast, CausalPastMessage};
+pub use causal_waiting::{CausalWaiting, VectorClockMessage};
+pub use fifo::{FifoBySequence, FifoMessage};
+pub use isis::{Isis, IsisMessage, Priority, PriorityProposal};
+pub use lamport::{LamportOrder, LamportOrderMessage};
+pub use sequencer::{FixedSequencer, SequencerBroadcast, SequencerUnicast, SequencerVariant};

@@ -1,10 +1,18 @@
-//! Total-order broadcast by a fixed sequencer: one process numbers the messages, and all deliver by number.
+//! Fixed-sequencer total-order broadcast. One process assigns sequence numbers, and all processes deliver in that
+//! order.
 //!
-//! Source: Kaashoek, Tanenbaum, Flynn Hummel, Bal 1989 (BB, there PB and BB); Défago, Schiper, Urbán 2004, sec. 3.1 (UB, BB,
-//! UUB). Needs perfect links beside a multicast, offers total order (TOB1 to TOB5) as long as the sequencer is up.
-//! Cost over best-effort, if another process casts than the sequencer: UB N messages, 2 steps; BB 2(N−1), 2 steps;
-//! UUB N+1, 3 steps. Model: no crash. If the sequencer crashes nothing is delivered any more; in UUB whoever crashes
-//! with a number that it has not used holds up everybody. Agreement is that of the multicast below.
+//! Source: Défago, Schiper and Urbán 2004, §3.1 (the UB, BB and UUB variants); Kaashoek, Tanenbaum, Flynn Hummel and
+//! Bal 1989 (where UB is called PB). Uses perfect links and a broadcast layer. Implements total-order broadcast (TOB1
+//! to TOB5) while the sequencer is up.
+//!
+//! Cost over best-effort broadcast, if the sender is not the sequencer:
+//!
+//! * UB: N messages and two message delays.
+//! * BB: 2(N−1) messages and two message delays.
+//! * UUB: N+1 messages and three message delays.
+//!
+//! Model: no crashes. Delivery stops if the sequencer crashes. In UUB, delivery also stops if a sender crashes before
+//! it uses a granted sequence number. Agreement is only as strong as in the underlying broadcast.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use core::fmt;
@@ -13,127 +21,128 @@ use core::marker::PhantomData;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use crate::multicast::{BestEffort, Cast, Deliver, Multicast, TotalOrder};
-use crate::seen::Seen;
+use crate::multicast::{BestEffort, Broadcast, Deliver, Multicast, TotalOrder};
+use crate::seen::SeenSet;
 
-/// How a message gets its number (Défago, Schiper, Urbán 2004).
+/// The variant of the fixed-sequencer algorithm (Défago, Schiper and Urbán 2004).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Form {
-    /// Unicast, broadcast: the caster sends its message to the sequencer, which casts it with a number.
+pub enum SequencerVariant {
+    /// Unicast-broadcast: the sender sends its message to the sequencer, which broadcasts it with a sequence number.
     Ub,
-    /// Broadcast, broadcast: the caster casts its message, the sequencer the number of it.
+    /// Broadcast-broadcast: the sender broadcasts its message, and the sequencer broadcasts the sequence number.
     Bb,
-    /// Unicast, unicast, broadcast: the caster asks the sequencer for a number, and casts its message with that.
+    /// Unicast-unicast-broadcast: the sender requests a sequence number from the sequencer and then broadcasts its
+    /// message with that number.
     Uub,
 }
 
-/// What a process and the sequencer tell each other.
+/// A point-to-point message between a sender and the sequencer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Request<P> {
-    /// To the sequencer: cast this with a number (UB).
+pub enum SequencerUnicast<P> {
+    /// A payload for the sequencer to number and broadcast (UB).
     Submit(P),
-    /// To the sequencer: a number, please (UUB).
+    /// A request for a sequence number (UUB).
     Ask,
-    /// From the sequencer: here it is (UUB).
+    /// The sequencer's response with a sequence number (UUB).
     Grant(u32),
 }
 
-impl<P: fmt::Display> fmt::Display for Request<P> {
+impl<P: fmt::Display> fmt::Display for SequencerUnicast<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Request::Submit(payload) => write!(f, "Submit{{{payload}}}"),
-            Request::Ask => write!(f, "Ask"),
-            Request::Grant(number) => write!(f, "Grant{{#{number}}}"),
+            SequencerUnicast::Submit(payload) => write!(f, "Submit{{{payload}}}"),
+            SequencerUnicast::Ask => write!(f, "Ask"),
+            SequencerUnicast::Grant(seq) => write!(f, "Grant{{#{seq}}}"),
         }
     }
 }
 
-/// What is told to everybody.
+/// A message that is broadcast to all processes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Numbering<P> {
-    /// A message with its number.
+pub enum SequencerBroadcast<P> {
+    /// A message with its sequence number (UB and UUB).
     Ordered {
-        /// Its place in the order, from 0.
-        number: u32,
-        /// Who cast it.
+        /// Position in the total order, starting at 0.
+        seq: u32,
+        /// The original sender.
         origin: NodeId,
-        /// What was cast.
+        /// The application payload.
         payload: P,
     },
-    /// A message without a number (BB).
+    /// A message without a sequence number (BB).
     Data {
-        /// Which message it is.
+        /// ID of the message.
         id: MsgId,
-        /// What was cast.
+        /// The application payload.
         payload: P,
     },
-    /// The number of a message (BB).
+    /// The sequence number assigned to a message (BB).
     Order {
-        /// Its place in the order, from 0.
-        number: u32,
-        /// Which message has it.
+        /// Position in the total order, starting at 0.
+        seq: u32,
+        /// ID of the message.
         id: MsgId,
     },
 }
 
-impl<P: fmt::Display> fmt::Display for Numbering<P> {
+impl<P: fmt::Display> fmt::Display for SequencerBroadcast<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Numbering::Ordered {
-                number,
+            SequencerBroadcast::Ordered {
+                seq,
                 origin,
                 payload,
-            } => write!(f, "Ordered{{#{number} {payload} of {origin}}}"),
-            Numbering::Data { id, payload } => write!(f, "Data{{{id} {payload}}}"),
-            Numbering::Order { number, id } => write!(f, "Order{{#{number} {id}}}"),
+            } => write!(f, "Ordered{{#{seq} {payload} of {origin}}}"),
+            SequencerBroadcast::Data { id, payload } => write!(f, "Data{{{id} {payload}}}"),
+            SequencerBroadcast::Order { seq, id } => write!(f, "Order{{#{seq} {id}}}"),
         }
     }
 }
 
-/// One node, over a link and a multicast of the guarantee `G`.
+/// The fixed-sequencer layer of one process, over a link and a broadcast with guarantee `G`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct FixedSequencer<P, G> {
-    form: Form,
+    variant: SequencerVariant,
     sequencer: NodeId,
-    /// The sequencer's next number.
-    next_number: u32,
-    /// The number of the next delivery.
+    /// The next sequence number to assign. Used only by the sequencer.
+    next_seq: u32,
+    /// Sequence number of the next message to deliver.
     next_delivery: u32,
-    /// What has a number that is not yet due.
-    ordered: BTreeMap<u32, Slot<P>>,
-    /// What was cast here and waits for a number (UUB), in the order of the casts.
-    asking: VecDeque<P>,
-    /// The names of its casts (BB).
-    ids: MsgIds,
-    /// What has come without a number, not yet delivered (BB).
+    /// Undelivered messages, by sequence number.
+    hold_back_queue: BTreeMap<u32, Slot<P>>,
+    /// Local broadcasts that are waiting for a sequence number, oldest first (UUB).
+    awaiting_grant: VecDeque<P>,
+    /// ID generator for local broadcasts (BB).
+    ids: MsgIdGenerator,
+    /// Undelivered payloads, by message ID (BB).
     data: BTreeMap<MsgId, P>,
-    seen: Seen,
+    seen: SeenSet,
     guarantee: PhantomData<fn() -> G>,
 }
 
-/// The message with one sequence number.
+/// The message assigned to a sequence number.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Slot<P> {
-    /// The message itself.
+    /// A message that arrived together with its sequence number (UB and UUB).
     Message { origin: NodeId, payload: P },
-    /// The message of this name.
-    Named(MsgId),
+    /// The ID of a message whose payload arrives separately (BB).
+    Id(MsgId),
 }
 
 impl<P, G> FixedSequencer<P, G> {
-    /// A node that has cast and seen nothing.
+    /// Creates a layer that runs the given variant with `sequencer` as the sequencer.
     #[must_use]
-    pub const fn new(form: Form, sequencer: NodeId) -> Self {
+    pub const fn new(variant: SequencerVariant, sequencer: NodeId) -> Self {
         FixedSequencer {
-            form,
+            variant,
             sequencer,
-            next_number: 0,
+            next_seq: 0,
             next_delivery: 0,
-            ordered: BTreeMap::new(),
-            asking: VecDeque::new(),
-            ids: MsgIds::new(),
+            hold_back_queue: BTreeMap::new(),
+            awaiting_grant: VecDeque::new(),
+            ids: MsgIdGenerator::new(),
             data: BTreeMap::new(),
-            seen: Seen::new(),
+            seen: SeenSet::new(),
             guarantee: PhantomData,
         }
     }
@@ -141,19 +150,20 @@ impl<P, G> FixedSequencer<P, G> {
 
 impl<P: Payload, G: AtLeast<BestEffort>> Protocol for FixedSequencer<P, G> {
     type Offers = Multicast<P, TotalOrder>;
-    type Needs = EitherPort<Link<Request<P>, Perfect>, Multicast<Numbering<P>, G>>;
+    type Needs =
+        EitherPort<Link<SequencerUnicast<P>, Perfect>, Multicast<SequencerBroadcast<P>, G>>;
     type Timer = Never;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Cast(payload)) => self.on_cast(payload, fx),
+            Event::Request(Broadcast(payload)) => self.on_broadcast(payload, fx),
             Event::Indication(Either::Left(Arrival { from, msg })) => {
-                self.on_request(from, msg, fx)
+                self.on_unicast(from, msg, fx)
             }
             Event::Indication(Either::Right(Deliver { origin, payload })) => {
-                self.on_numbering(origin, payload, fx);
+                self.on_deliver(origin, payload, fx);
             }
             Event::Timer(never) => match never {},
         }
@@ -161,43 +171,54 @@ impl<P: Payload, G: AtLeast<BestEffort>> Protocol for FixedSequencer<P, G> {
 }
 
 impl<P: Payload, G: AtLeast<BestEffort>> FixedSequencer<P, G> {
-    fn on_cast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
+    fn on_broadcast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
         let sequencer = self.sequencer;
-        match self.form {
-            Form::Ub => tell(sequencer, Request::Submit(payload), fx),
-            Form::Uub => {
-                self.asking.push_back(payload);
-                tell(sequencer, Request::Ask, fx);
+        match self.variant {
+            SequencerVariant::Ub => send_unicast(sequencer, SequencerUnicast::Submit(payload), fx),
+            SequencerVariant::Uub => {
+                self.awaiting_grant.push_back(payload);
+                send_unicast(sequencer, SequencerUnicast::Ask, fx);
             }
-            Form::Bb => {
+            SequencerVariant::Bb => {
                 let id = self.ids.next(fx.me());
-                fx.request(Either::Right(Cast(Numbering::Data { id, payload })));
+                fx.request(Either::Right(Broadcast(SequencerBroadcast::Data {
+                    id,
+                    payload,
+                })));
             }
         }
     }
 
-    fn on_request(&mut self, from: NodeId, request: Request<P>, fx: &mut impl Effects<Self>) {
+    fn on_unicast(
+        &mut self,
+        from: NodeId,
+        request: SequencerUnicast<P>,
+        fx: &mut impl Effects<Self>,
+    ) {
         let is_sequencer = fx.me() == self.sequencer;
-        match (request, self.form) {
-            (Request::Submit(payload), Form::Ub) if is_sequencer => {
-                let number = self.number();
-                fx.request(Either::Right(Cast(Numbering::Ordered {
-                    number,
+        match (request, self.variant) {
+            (SequencerUnicast::Submit(payload), SequencerVariant::Ub) if is_sequencer => {
+                let seq = self.allocate_seq();
+                fx.request(Either::Right(Broadcast(SequencerBroadcast::Ordered {
+                    seq,
                     origin: from,
                     payload,
                 })));
             }
-            (Request::Ask, Form::Uub) if is_sequencer => {
-                let number = self.number();
-                tell(from, Request::Grant(number), fx);
+            (SequencerUnicast::Ask, SequencerVariant::Uub) if is_sequencer => {
+                let seq = self.allocate_seq();
+                send_unicast(from, SequencerUnicast::Grant(seq), fx);
             }
-            (Request::Grant(number), Form::Uub)
-                if from == self.sequencer && !self.asking.is_empty() =>
+            (SequencerUnicast::Grant(seq), SequencerVariant::Uub)
+                if from == self.sequencer && !self.awaiting_grant.is_empty() =>
             {
-                let payload = self.asking.pop_front().expect("it has asked");
+                let payload = self
+                    .awaiting_grant
+                    .pop_front()
+                    .expect("the match guard checked that a broadcast is waiting");
                 let origin = fx.me();
-                fx.request(Either::Right(Cast(Numbering::Ordered {
-                    number,
+                fx.request(Either::Right(Broadcast(SequencerBroadcast::Ordered {
+                    seq,
                     origin,
                     payload,
                 })));
@@ -206,65 +227,77 @@ impl<P: Payload, G: AtLeast<BestEffort>> FixedSequencer<P, G> {
         }
     }
 
-    fn on_numbering(&mut self, from: NodeId, said: Numbering<P>, fx: &mut impl Effects<Self>) {
+    fn on_deliver(
+        &mut self,
+        from: NodeId,
+        message: SequencerBroadcast<P>,
+        fx: &mut impl Effects<Self>,
+    ) {
         let by_sequencer = from == self.sequencer;
-        match (said, self.form) {
+        match (message, self.variant) {
             (
-                Numbering::Ordered {
-                    number,
+                SequencerBroadcast::Ordered {
+                    seq,
                     origin,
                     payload,
                 },
-                form,
-            ) if form == Form::Ub && by_sequencer || form == Form::Uub && origin == from => {
-                self.place(number, Slot::Message { origin, payload }, fx);
+                variant,
+            ) if variant == SequencerVariant::Ub && by_sequencer
+                || variant == SequencerVariant::Uub && origin == from =>
+            {
+                self.enqueue(seq, Slot::Message { origin, payload }, fx);
             }
-            (Numbering::Data { id, payload }, Form::Bb) if id.origin == from => {
+            (SequencerBroadcast::Data { id, payload }, SequencerVariant::Bb)
+                if id.origin == from =>
+            {
                 if !self.seen.insert(id) {
                     return;
                 }
                 self.data.insert(id, payload);
                 if fx.me() == self.sequencer {
-                    let number = self.number();
-                    fx.request(Either::Right(Cast(Numbering::Order { number, id })));
+                    let seq = self.allocate_seq();
+                    fx.request(Either::Right(Broadcast(SequencerBroadcast::Order {
+                        seq,
+                        id,
+                    })));
                 }
                 self.deliver(fx);
             }
-            (Numbering::Order { number, id }, Form::Bb) if by_sequencer => {
-                self.place(number, Slot::Named(id), fx);
+            (SequencerBroadcast::Order { seq, id }, SequencerVariant::Bb) if by_sequencer => {
+                self.enqueue(seq, Slot::Id(id), fx);
             }
             _ => fx.mark("sequencer_refused"),
         }
     }
 
-    /// The sequencer's next number.
-    fn number(&mut self) -> u32 {
-        let number = self.next_number;
-        self.next_number += 1;
-        number
+    /// Allocates the next sequence number.
+    fn allocate_seq(&mut self) -> u32 {
+        let seq = self.next_seq;
+        self.next_seq += 1;
+        seq
     }
 
-    fn place(&mut self, number: u32, place: Slot<P>, fx: &mut impl Effects<Self>) {
-        // Nobody counts as far as the last number: after it there is none to wait for.
-        if number < self.next_delivery || number == u32::MAX {
+    fn enqueue(&mut self, seq: u32, slot: Slot<P>, fx: &mut impl Effects<Self>) {
+        // Reject old sequence numbers. Also reject `u32::MAX`, whose successor would overflow.
+        if seq < self.next_delivery || seq == u32::MAX {
             return fx.mark("sequencer_refused");
         }
-        self.ordered.entry(number).or_insert(place);
+        self.hold_back_queue.entry(seq).or_insert(slot);
         self.deliver(fx);
-        if !self.ordered.is_empty() {
+        if !self.hold_back_queue.is_empty() {
             fx.mark("sequencer_waited");
         }
     }
 
-    /// Delivers whatever is due, by number.
+    /// Delivers messages in sequence until a sequence number or payload is missing.
     fn deliver(&mut self, fx: &mut impl Effects<Self>) {
-        while let Some(place) = self.ordered.remove(&self.next_delivery) {
-            let (origin, payload) = match place {
+        while let Some(slot) = self.hold_back_queue.remove(&self.next_delivery) {
+            let (origin, payload) = match slot {
                 Slot::Message { origin, payload } => (origin, payload),
-                Slot::Named(id) => match self.data.remove(&id) {
+                Slot::Id(id) => match self.data.remove(&id) {
                     Some(payload) => (id.origin, payload),
                     None => {
-                        self.ordered.insert(self.next_delivery, place);
+                        self.hold_back_queue.insert(self.next_delivery, slot);
                         return;
                     }
                 },
@@ -275,9 +308,12 @@ impl<P: Payload, G: AtLeast<BestEffort>> FixedSequencer<P, G> {
     }
 }
 
-/// Sends a request over the link.
-fn tell<P, G>(to: NodeId, request: Request<P>, fx: &mut impl Effects<FixedSequencer<P, G>>)
-where
+/// Sends a point-to-point message over the link.
+fn send_unicast<P, G>(
+    to: NodeId,
+    request: SequencerUnicast<P>,
+    fx: &mut impl Effects<FixedSequencer<P, G>>,
+) where
     P: Payload,
     G: AtLeast<BestEffort>,
 {
@@ -290,33 +326,36 @@ where
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
     type Layer = FixedSequencer<char, BestEffort>;
 
-    fn rig(form: Form, me: u32) -> Rig<Layer> {
-        let mut rig = Rig::new(Layer::new(form, NodeId(0)));
-        rig.as_node(NodeId(me), 3).boot();
-        rig
+    fn setup(variant: SequencerVariant, me: u32) -> TestHarness<Layer> {
+        let mut harness = TestHarness::new(Layer::new(variant, NodeId(0)));
+        harness.as_node(NodeId(me), 3).boot();
+        harness
     }
 
-    fn told(from: u32, msg: Request<char>) -> Ind<<Layer as Protocol>::Needs> {
+    fn unicast_from(from: u32, msg: SequencerUnicast<char>) -> Ind<<Layer as Protocol>::Needs> {
         let from = NodeId(from);
         Either::Left(Arrival { from, msg })
     }
 
-    fn said(from: u32, payload: Numbering<char>) -> Ind<<Layer as Protocol>::Needs> {
+    fn broadcast_from(
+        from: u32,
+        payload: SequencerBroadcast<char>,
+    ) -> Ind<<Layer as Protocol>::Needs> {
         let origin = NodeId(from);
         Either::Right(Deliver { origin, payload })
     }
 
-    fn tells(to: u32, msg: Request<char>) -> Effect<Layer> {
+    fn unicasts(to: u32, msg: SequencerUnicast<char>) -> Effect<Layer> {
         let to = NodeId(to).into();
         Effect::Request(Either::Left(Transmit { to, msg }))
     }
 
-    fn says(payload: Numbering<char>) -> Effect<Layer> {
-        Effect::Request(Either::Right(Cast(payload)))
+    fn broadcasts(payload: SequencerBroadcast<char>) -> Effect<Layer> {
+        Effect::Request(Either::Right(Broadcast(payload)))
     }
 
     fn delivered(origin: u32, payload: char) -> Effect<Layer> {
@@ -324,9 +363,9 @@ mod tests {
         Effect::Indicate(Deliver { origin, payload })
     }
 
-    fn ordered(number: u32, origin: u32, payload: char) -> Numbering<char> {
-        Numbering::Ordered {
-            number,
+    fn ordered(seq: u32, origin: u32, payload: char) -> SequencerBroadcast<char> {
+        SequencerBroadcast::Ordered {
+            seq,
             origin: NodeId(origin),
             payload,
         }
@@ -338,85 +377,112 @@ mod tests {
     };
 
     #[test]
-    fn the_sequencer_casts_what_is_sent_to_it() {
-        let sent = rig(Form::Ub, 1).request(Cast('x')).effects();
-        assert_eq!(sent, [tells(0, Request::Submit('x'))]);
-        let mut sequencer = rig(Form::Ub, 0);
-        for (number, from) in [(0, 1), (1, 2)] {
-            let cast = sequencer
-                .indication(told(from, Request::Submit('x')))
+    fn ub_sequencer_broadcasts_submitted_messages() {
+        let sent = setup(SequencerVariant::Ub, 1)
+            .request(Broadcast('x'))
+            .effects();
+        assert_eq!(sent, [unicasts(0, SequencerUnicast::Submit('x'))]);
+        let mut sequencer = setup(SequencerVariant::Ub, 0);
+        for (seq, from) in [(0, 1), (1, 2)] {
+            let effects = sequencer
+                .indication(unicast_from(from, SequencerUnicast::Submit('x')))
                 .effects();
-            assert_eq!(cast, [says(ordered(number, from, 'x'))]);
+            assert_eq!(effects, [broadcasts(ordered(seq, from, 'x'))]);
         }
     }
 
-    /// TOB5: the numbers decide, not the order of arrival.
+    /// TOB5 Total order: sequence numbers determine the delivery order, regardless of arrival order.
     #[test]
-    fn delivers_by_number() {
-        let mut rig = rig(Form::Ub, 1);
-        assert_eq!(rig.indication(said(0, ordered(1, 2, 'b'))).effects(), []);
-        assert_eq!(rig.marks(), ["sequencer_waited"]);
+    fn delivers_in_sequence_order() {
+        let mut harness = setup(SequencerVariant::Ub, 1);
         assert_eq!(
-            rig.indication(said(0, ordered(0, 1, 'a'))).effects(),
+            harness
+                .indication(broadcast_from(0, ordered(1, 2, 'b')))
+                .effects(),
+            []
+        );
+        assert_eq!(harness.marks(), ["sequencer_waited"]);
+        assert_eq!(
+            harness
+                .indication(broadcast_from(0, ordered(0, 1, 'a')))
+                .effects(),
             [delivered(1, 'a'), delivered(2, 'b')]
         );
     }
 
-    /// Data and number come apart, in any order.
+    /// In BB, the payload and its sequence number arrive separately and in either order.
     #[test]
-    fn the_sequencer_casts_numbers_for_what_is_cast() {
-        let data = Numbering::Data {
+    fn bb_sequencer_broadcasts_sequence_numbers() {
+        let data = SequencerBroadcast::Data {
             id: ID,
             payload: 'x',
         };
-        let order = Numbering::Order { number: 0, id: ID };
-        let cast = rig(Form::Bb, 1).request(Cast('x')).effects();
-        assert_eq!(cast, [says(data.clone())]);
-        let numbered = rig(Form::Bb, 0).indication(said(1, data.clone())).effects();
-        assert_eq!(numbered, [says(order.clone())]);
-
-        let mut late = rig(Form::Bb, 2);
-        assert_eq!(late.indication(said(0, order.clone())).effects(), []);
-        assert_eq!(
-            late.indication(said(1, data.clone())).effects(),
-            [delivered(1, 'x')]
-        );
-        let mut early = rig(Form::Bb, 2);
-        assert_eq!(early.indication(said(1, data)).effects(), []);
-        assert_eq!(
-            early.indication(said(0, order)).effects(),
-            [delivered(1, 'x')]
-        );
-    }
-
-    #[test]
-    fn a_caster_may_ask_for_a_number_first() {
-        let mut caster = rig(Form::Uub, 1);
-        let asked = caster.request(Cast('x')).effects();
-        assert_eq!(asked, [tells(0, Request::Ask)]);
-        let granted = rig(Form::Uub, 0)
-            .indication(told(1, Request::Ask))
+        let order = SequencerBroadcast::Order { seq: 0, id: ID };
+        let effects = setup(SequencerVariant::Bb, 1)
+            .request(Broadcast('x'))
             .effects();
-        assert_eq!(granted, [tells(1, Request::Grant(0))]);
-        let cast = caster.indication(told(0, Request::Grant(0))).effects();
-        assert_eq!(cast, [says(ordered(0, 1, 'x'))]);
+        assert_eq!(effects, [broadcasts(data.clone())]);
+        let numbered = setup(SequencerVariant::Bb, 0)
+            .indication(broadcast_from(1, data.clone()))
+            .effects();
+        assert_eq!(numbered, [broadcasts(order.clone())]);
+
+        let mut late = setup(SequencerVariant::Bb, 2);
+        assert_eq!(
+            late.indication(broadcast_from(0, order.clone())).effects(),
+            []
+        );
+        assert_eq!(
+            late.indication(broadcast_from(1, data.clone())).effects(),
+            [delivered(1, 'x')]
+        );
+        let mut early = setup(SequencerVariant::Bb, 2);
+        assert_eq!(early.indication(broadcast_from(1, data)).effects(), []);
+        assert_eq!(
+            early.indication(broadcast_from(0, order)).effects(),
+            [delivered(1, 'x')]
+        );
     }
 
     #[test]
-    fn only_the_sequencer_numbers() {
-        let order = Numbering::Order { number: 0, id: ID };
-        let refused = [
-            (Form::Ub, said(2, ordered(0, 2, 'x'))),
-            (Form::Ub, said(0, ordered(u32::MAX, 2, 'x'))),
-            (Form::Ub, told(2, Request::Submit('x'))),
-            (Form::Bb, said(2, order)),
-            (Form::Uub, told(0, Request::Grant(0))),
-            (Form::Uub, said(2, ordered(0, 1, 'x'))),
+    fn uub_sender_requests_sequence_number() {
+        let mut sender = setup(SequencerVariant::Uub, 1);
+        let requested = sender.request(Broadcast('x')).effects();
+        assert_eq!(requested, [unicasts(0, SequencerUnicast::Ask)]);
+        let granted = setup(SequencerVariant::Uub, 0)
+            .indication(unicast_from(1, SequencerUnicast::Ask))
+            .effects();
+        assert_eq!(granted, [unicasts(1, SequencerUnicast::Grant(0))]);
+        let effects = sender
+            .indication(unicast_from(0, SequencerUnicast::Grant(0)))
+            .effects();
+        assert_eq!(effects, [broadcasts(ordered(0, 1, 'x'))]);
+    }
+
+    #[test]
+    fn rejects_invalid_sequencing_messages() {
+        let order = SequencerBroadcast::Order { seq: 0, id: ID };
+        let invalid = [
+            (SequencerVariant::Ub, broadcast_from(2, ordered(0, 2, 'x'))),
+            (
+                SequencerVariant::Ub,
+                broadcast_from(0, ordered(u32::MAX, 2, 'x')),
+            ),
+            (
+                SequencerVariant::Ub,
+                unicast_from(2, SequencerUnicast::Submit('x')),
+            ),
+            (SequencerVariant::Bb, broadcast_from(2, order)),
+            (
+                SequencerVariant::Uub,
+                unicast_from(0, SequencerUnicast::Grant(0)),
+            ),
+            (SequencerVariant::Uub, broadcast_from(2, ordered(0, 1, 'x'))),
         ];
-        for (form, event) in refused {
-            let mut rig = rig(form, 1);
-            assert_eq!(rig.indication(event).effects(), [], "{form:?}");
-            assert_eq!(rig.marks(), ["sequencer_refused"], "{form:?}");
+        for (variant, event) in invalid {
+            let mut harness = setup(variant, 1);
+            assert_eq!(harness.indication(event).effects(), [], "{variant:?}");
+            assert_eq!(harness.marks(), ["sequencer_refused"], "{variant:?}");
         }
     }
 }

@@ -1,10 +1,14 @@
-//! The broker of a partitioned log: it keeps the records, the offsets of the group, and the group.
+//! The broker of a partitioned log. It stores records and committed offsets, and coordinates consumer groups.
 //!
-//! Source: Kreps, Narkhede, Rao 2011; the group protocol of Kafka (KIP-62), its idempotent producers and transactions (KIP-98). Needs
-//! fair-loss links. Cost without failures: a write and a confirmation a record, and as much for each time that members read. Model:
-//! crash-recovery.
-//! Where it fails: a member that is silent for too long loses its partitions, though it may still be at work. If keys do not choose
-//! the partition, nothing keeps their order.
+//! Source: Kreps, Narkhede and Rao 2011; Kafka's group protocol (KIP-62), idempotent producers and transactions
+//! (KIP-98). Requires fair-loss links.
+//!
+//! Cost without failures: one disk write and one confirm per record, and the same per offset commit.
+//!
+//! Fault model: crash-recovery.
+//!
+//! Limitations: a consumer whose session times out loses its partitions, even if it is still processing records.
+//! Records with the same key stay in order only if they are partitioned by key.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
@@ -17,196 +21,208 @@ use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 use sim_core::kernel::wire;
 
-use super::group::{Generation, Group, Groups, Rebalance};
-use super::message::{Commit, Message, Reading};
-use super::offsets::Reset;
+use super::counts::{KeyCount, KeyCounts};
+use super::group::{ConsumerGroups, Generation, GroupState, RebalanceProtocol};
+use super::message::{CommitMode, GroupMessage, Message};
+use super::offsets::OffsetReset;
 use super::partition::Partition;
 use super::retention::Retention;
-use super::store::{Change, Record, Store};
-use super::tally::{Count, Tally};
+use super::store::{LogChange, LogRecord, LogStore};
 use crate::messaging::{
-    Answer, Durability, Handover, MessageId, Messaging, Position, Progress, Publish, Replay,
-    Telling, version,
+    ConfirmStatus, Durability, IndicationOnly, MessageEvent, MessageId, Messaging, PartitionOffset,
+    ProducerMessage, Publish, Replay, version,
 };
 
-/// Which partition a record comes to.
+/// A strategy for assigning records to partitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Spread {
-    /// That of its key.
+pub enum Partitioner {
+    /// By the hash of the record's key.
     ByKey,
-    /// Each in turn.
+    /// In round-robin order.
     RoundRobin,
 }
 
-/// The settings of a log.
+/// The settings of a log broker.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct BrokerSettings {
-    /// How many partitions there are, at least 1.
+    /// Number of partitions, at least 1.
     pub partitions: u32,
-    /// Which one a record comes to.
-    pub spread: Spread,
-    /// A record that a producer sends again is not appended again.
+    /// Strategy for assigning records to partitions.
+    pub partitioner: Partitioner,
+    /// Whether to deduplicate records that a producer retransmits.
     pub idempotent: bool,
-    /// What a confirmation means.
+    /// Durability of a confirmed record.
     pub durability: Durability,
-    /// Who reads.
-    pub groups: Groups,
-    /// Where a group begins that has no offset.
-    pub reset: Reset,
-    /// When members commit.
-    pub commit: Commit,
-    /// The results are counts of the records of each key.
-    pub counts: bool,
-    /// How many records a member gets at once, at the most.
-    pub batch: u32,
-    /// What becomes of partitions when the group changes.
-    pub rebalance: Rebalance,
-    /// How long records stay.
+    /// Consumer groups that read the log.
+    pub groups: ConsumerGroups,
+    /// Starting position for a group without a valid committed offset (`auto.offset.reset`).
+    pub offset_reset: OffsetReset,
+    /// Point at which consumers commit offsets.
+    pub commit_mode: CommitMode,
+    /// Whether the processing results are per-key record counts.
+    pub count_by_key: bool,
+    /// Maximum number of records per partition in one response (`max.poll.records`).
+    pub max_poll_records: u32,
+    /// Rebalance protocol.
+    pub rebalance: RebalanceProtocol,
+    /// Retention and compaction settings.
     pub retention: Retention,
-    /// How much room there is.
-    pub room: Room,
-    /// A member that has said nothing for so long, on the broker's monotonic clock, is a member no longer.
-    pub session: Span,
+    /// Capacity limits.
+    pub limits: LogLimits,
+    /// Time without a poll after which a consumer is removed from its group, on the broker's monotonic clock
+    /// (`session.timeout.ms`).
+    pub session_timeout: SimDuration,
 }
 
-/// How much room there is for records; `None`: enough. A producer whose records have none is refused.
+/// The capacity limits of a log. The broker rejects records that would exceed them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Room {
-    /// Bytes of the whole log.
-    pub disk: Option<u64>,
-    /// Records of a partition that a group has not read.
-    pub backlog: Option<u32>,
+pub struct LogLimits {
+    /// Maximum size of the whole log, in bytes. `None` means unlimited.
+    pub max_bytes: Option<u64>,
+    /// Maximum number of records per partition that some group has not consumed. `None` means unlimited.
+    pub max_lag: Option<u32>,
 }
 
-/// The timer: this member has said nothing for too long.
+/// The session timeout of a group member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct BrokerTimer(pub NodeId);
+pub struct SessionTimer(pub NodeId);
 
-impl fmt::Display for BrokerTimer {
+impl fmt::Display for SessionTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "session of {}", self.0)
     }
 }
 
-/// The process that keeps the log, over links `Q`.
+/// The broker of a partitioned log, over links with the guarantee `Q`.
 ///
-/// It marks `rebalanced` when a group changes, `begins_at_end` when one has no offset and leaves out what is there, `commit_refused` for a
-/// commit by a member of an older generation, and `broker_message_refused` for what is not for it. It tells the `lag` of the groups, and how
-/// many bytes its records take (`log_bytes`) if there is a limit to them.
+/// Marks:
+/// * `rebalanced`: a group rebalanced.
+/// * `begins_at_end`: a group without a committed offset skipped the existing records.
+/// * `commit_refused`: the broker rejected a commit from a stale generation.
+/// * `broker_message_refused`: the broker received an unexpected message.
+///
+/// Gauges: `lag` is the consumer lag. `log_bytes` is the size of the log, and is reported only if a disk limit,
+/// retention or compaction is configured.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Broker<Q> {
     pub(super) settings: BrokerSettings,
-    /// What its disk holds if the log is durable.
-    pub(super) store: Store,
-    groups: BTreeMap<u8, Group>,
-    /// At which offset of a partition its reader in a group waits for a record.
-    waiting: BTreeMap<(u8, u32), u64>,
-    /// The lag of which it has told last, if it has told of any.
-    told: Option<u64>,
-    /// The same of the bytes of the log.
-    told_bytes: Option<u64>,
+    /// Contents of the log. If the log is durable, the disk holds the same state.
+    pub(super) store: LogStore,
+    groups: BTreeMap<u8, GroupState>,
+    /// Offsets of the fetches that are waiting for new records, by group and partition.
+    pending_fetches: BTreeMap<(u8, u32), u64>,
+    /// Last reported value of the `lag` gauge.
+    reported_lag: Option<u64>,
+    /// Last reported value of the `log_bytes` gauge.
+    reported_bytes: Option<u64>,
     link: PhantomData<fn() -> Q>,
 }
 
 impl<Q> Broker<Q> {
-    /// A broker with an empty log.
+    /// Creates a broker with an empty log.
     #[must_use]
     pub fn new(settings: BrokerSettings) -> Self {
         Broker {
             settings,
-            store: Store::default(),
+            store: LogStore::default(),
             groups: BTreeMap::new(),
-            waiting: BTreeMap::new(),
-            told: None,
-            told_bytes: None,
+            pending_fetches: BTreeMap::new(),
+            reported_lag: None,
+            reported_bytes: None,
             link: PhantomData,
         }
     }
 }
 
 impl<Q: AtLeast<FairLoss>> Protocol for Broker<Q> {
-    type Offers = Telling<Messaging>;
+    type Offers = IndicationOnly<Messaging>;
     type Needs = Link<Message, Q>;
-    type Timer = BrokerTimer;
-    type Disk = Store;
+    type Timer = SessionTimer;
+    type Disk = LogStore;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => {
-                let new = || Group::new(self.settings.rebalance, boot.incarnation);
+                let new = || GroupState::new(self.settings.rebalance, boot.incarnation);
                 let groups = self.settings.groups.numbers();
                 self.groups = groups.map(|number| (number, new())).collect();
                 self.store = boot.disk;
-                if self.settings.commit == Commit::WithResult && boot.incarnation > 0 {
-                    // The broker may have crashed after it wrote a result and before it announced it. That can only be the last result of
-                    // each partition, as a consumer waits until its commit is confirmed. So these are announced again.
-                    fx.indicate(Progress::TookOver(boot.incarnation));
-                    Self::tell(self.store.last_results(), fx);
-                    Self::tell_counts(self.store.tally(), fx);
+                if self.settings.commit_mode == CommitMode::WithResult && boot.incarnation > 0 {
+                    // The broker may have crashed after it persisted a result but before it reported the result. Only
+                    // the last commit in each partition can be affected, because a consumer waits for each commit to
+                    // be confirmed. Report those results again.
+                    fx.indicate(MessageEvent::TookOver(boot.incarnation));
+                    Self::report_results(self.store.last_results(), fx);
+                    Self::report_counts(self.store.counts(), fx);
                 }
             }
             Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg }) => match msg {
-                Either::Left(Handover::Publish { id, publish }) if id.producer.node == from => {
+                Either::Left(ProducerMessage::Publish { id, publish })
+                    if id.producer.node == from =>
+                {
                     self.on_publish(id, vec![(id, publish)], fx);
                 }
-                Either::Left(Handover::Batch { id, messages })
+                Either::Left(ProducerMessage::Batch { id, messages })
                     if messages.iter().all(|(id, _)| id.producer.node == from) =>
                 {
                     self.on_publish(id, messages, fx);
                 }
-                Either::Left(Handover::Replay { id, replay }) if id.producer.node == from => {
+                Either::Left(ProducerMessage::Replay { id, replay })
+                    if id.producer.node == from =>
+                {
                     self.on_replay(id, replay, fx);
                 }
-                Either::Right(Reading::Poll {
+                Either::Right(GroupMessage::Poll {
                     incarnation,
                     generation,
-                    wants,
-                }) => self.on_poll(from, incarnation, generation, &wants, fx),
-                Either::Right(Reading::Leave { generation }) => {
-                    let number = self.settings.groups.of(from);
+                    fetch_positions: positions,
+                }) => self.on_poll(from, incarnation, generation, &positions, fx),
+                Either::Right(GroupMessage::Leave { generation }) => {
+                    let number = self.settings.groups.group_of(from);
                     if generation == self.group(number).generation() {
-                        fx.disarm(BrokerTimer(from));
+                        fx.disarm(SessionTimer(from));
                         self.on_leave(from, fx);
                     }
                 }
-                Either::Right(Reading::Commit {
+                Either::Right(GroupMessage::Commit {
                     generation,
                     from: position,
-                    upto,
-                }) => self.on_commit(from, generation, position, upto, fx),
+                    end: end_offset,
+                }) => self.on_commit(from, generation, position, end_offset, fx),
                 _ => fx.mark("broker_message_refused"),
             },
-            Event::Timer(BrokerTimer(member)) => self.on_leave(member, fx),
+            Event::Timer(SessionTimer(member)) => self.on_leave(member, fx),
         }
-        self.clean(fx);
+        self.apply_retention(fx);
         let lag = self.store.lag(self.settings.groups);
-        if self.told.replace(lag) != Some(lag) {
-            fx.level("lag", lag);
+        if self.reported_lag.replace(lag) != Some(lag) {
+            fx.gauge("lag", lag);
         }
-        if self.settings.room.disk.is_some() || self.settings.retention.is_limited() {
+        if self.settings.limits.max_bytes.is_some() || self.settings.retention.is_limited() {
             let bytes = self.store.bytes();
-            if self.told_bytes.replace(bytes) != Some(bytes) {
-                fx.level("log_bytes", bytes);
+            if self.reported_bytes.replace(bytes) != Some(bytes) {
+                fx.gauge("log_bytes", bytes);
             }
         }
     }
 }
 
 impl<Q> Broker<Q> {
-    /// Who belongs to a group.
+    /// Returns the members of all consumer groups.
     pub(super) fn members(&self) -> impl Iterator<Item = NodeId> + '_ {
-        self.groups.values().flat_map(Group::members)
+        self.groups.values().flat_map(GroupState::members)
     }
 
-    fn group(&mut self, number: u8) -> &mut Group {
+    fn group(&mut self, number: u8) -> &mut GroupState {
         self.groups.entry(number).or_default()
     }
 }
 
-/// What producers say.
+/// Handlers for producer requests.
 impl<Q: AtLeast<FairLoss>> Broker<Q> {
-    /// Appends what is new in one write, or nothing.
+    /// Appends a batch in one atomic write, or rejects the whole batch if it exceeds a limit. With idempotence,
+    /// duplicate records are skipped.
     fn on_publish(
         &mut self,
         id: MessageId,
@@ -214,15 +230,15 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         fx: &mut impl Effects<Self>,
     ) {
         if self.settings.idempotent {
-            messages.retain(|(id, _)| !self.store.knows(*id));
+            messages.retain(|(id, _)| !self.store.has_accepted(*id));
         }
         let appended = self.store.appended();
-        let records = (appended..).zip(messages).map(|(place, (id, publish))| {
+        let records = (appended..).zip(messages).map(|(sequence, (id, publish))| {
             let version = version(&publish);
             let body = publish.body();
             let key = publish.key;
-            let partition = self.partition(&key, place);
-            let record = Record {
+            let partition = self.partition_for(&key, sequence);
+            let record = LogRecord {
                 id,
                 key,
                 version,
@@ -230,97 +246,100 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             };
             (partition, record)
         });
-        let records: Vec<(u32, Record)> = records.collect();
-        if !self.has_room(&records) {
-            return Self::answer(id, Answer::Refused, fx);
+        let records: Vec<(u32, LogRecord)> = records.collect();
+        if !self.has_capacity(&records) {
+            return Self::confirm(id, ConfirmStatus::Refused, fx);
         }
         if self.settings.groups.count > 1 {
-            for (_, Record { id, .. }) in &records {
+            for (_, LogRecord { id, .. }) in &records {
                 let groups = self.settings.groups.numbers();
                 let queue = |group| id.for_group(group).producer.queue;
                 let (id, queues) = (*id, groups.map(queue).collect());
-                fx.indicate(Progress::Routed { id, queues });
+                fx.indicate(MessageEvent::Routed { id, queues });
             }
         }
         let mut partitions: Vec<u32> = records.iter().map(|(partition, _)| *partition).collect();
-        let time = self.settings.retention.time.is_some();
-        let time = time.then(|| Change::Time(fx.now()));
+        let time = self.settings.retention.max_age.is_some();
+        let time = time.then(|| LogChange::Time(fx.now()));
         let appended = records
             .into_iter()
-            .map(|(partition, record)| Change::Appended(partition, record));
+            .map(|(partition, record)| LogChange::Appended(partition, record));
         self.write(time.into_iter().chain(appended).collect(), fx);
         partitions.sort();
         partitions.dedup();
         for partition in partitions {
             for group in self.settings.groups.numbers() {
-                if let Some(offset) = self.waiting.remove(&(group, partition)) {
-                    self.serve(group, Position { partition, offset }, fx);
+                if let Some(offset) = self.pending_fetches.remove(&(group, partition)) {
+                    self.serve_fetch(group, PartitionOffset { partition, offset }, fx);
                 }
             }
         }
-        Self::answer(id, Answer::Accepted, fx);
+        Self::confirm(id, ConfirmStatus::Accepted, fx);
     }
 
-    /// Where a record comes to that is the one in this place among all.
-    fn partition(&self, key: &Text, place: u64) -> u32 {
-        let partition = match self.settings.spread {
-            Spread::ByKey => hash(key.as_str()),
-            Spread::RoundRobin => place,
+    /// Returns the partition for a record. `sequence` is the number of records appended before it, across all
+    /// partitions.
+    fn partition_for(&self, key: &Text, sequence: u64) -> u32 {
+        let partition = match self.settings.partitioner {
+            Partitioner::ByKey => hash(key.as_str()),
+            Partitioner::RoundRobin => sequence,
         } % u64::from(self.settings.partitions.max(1));
         u32::try_from(partition).unwrap_or(0)
     }
 
-    fn has_room(&self, records: &[(u32, Record)]) -> bool {
-        let Room { disk, backlog } = self.settings.room;
+    fn has_capacity(&self, records: &[(u32, LogRecord)]) -> bool {
+        let LogLimits { max_bytes, max_lag } = self.settings.limits;
         let bytes = records
             .iter()
             .map(|(_, record)| wire::size(record) as u64)
             .sum::<u64>();
-        disk.is_none_or(|disk| self.store.bytes() + bytes <= disk)
-            && backlog.is_none_or(|backlog| {
-                let mut more: BTreeMap<u32, u64> = BTreeMap::new();
+        max_bytes.is_none_or(|max_bytes| self.store.bytes() + bytes <= max_bytes)
+            && max_lag.is_none_or(|max_lag| {
+                let mut added: BTreeMap<u32, u64> = BTreeMap::new();
                 for (partition, _) in records {
-                    *more.entry(*partition).or_default() += 1;
+                    *added.entry(*partition).or_default() += 1;
                 }
-                let mut all = more.iter();
-                all.all(|(partition, more)| {
-                    self.store.lag_of(self.settings.groups, *partition) + more <= u64::from(backlog)
+                let mut all = added.iter();
+                all.all(|(partition, added)| {
+                    self.store.partition_lag(self.settings.groups, *partition) + added
+                        <= u64::from(max_lag)
                 })
             })
     }
 
     fn on_replay(&mut self, id: MessageId, replay: Replay, fx: &mut impl Effects<Self>) {
-        if !self.store.knows(id) {
-            fx.indicate(Progress::Replayed(replay));
-            let mut changes = vec![Change::Replayed { id, replay }];
+        if !self.store.has_accepted(id) {
+            fx.indicate(MessageEvent::Replayed(replay));
+            let mut changes = vec![LogChange::Replayed { id, replay }];
             if replay.from == 0 {
-                // Who reads all of it once more begins to count anew.
-                let counts = self.store.tally().counts();
-                let counts = counts.filter(|count| replay.is_for(count.group));
-                changes.extend(counts.map(|count| Change::Counted(Count { count: 0, ..count })));
+                // A replay from offset 0 resets the counts of the affected groups.
+                let counts = self.store.counts().iter();
+                let counts = counts.filter(|count| replay.applies_to(count.group));
+                changes
+                    .extend(counts.map(|count| LogChange::Counted(KeyCount { count: 0, ..count })));
             }
             self.write(changes, fx);
-            Self::tell_counts(self.store.tally(), fx);
+            Self::report_counts(self.store.counts(), fx);
             let groups = self.settings.groups.numbers();
-            for group in groups.filter(|group| replay.is_for(*group)) {
+            for group in groups.filter(|group| replay.applies_to(*group)) {
                 self.group(group).rewind();
                 self.rebalance(group, fx);
             }
         }
-        Self::answer(id, Answer::Accepted, fx);
+        Self::confirm(id, ConfirmStatus::Accepted, fx);
     }
 
-    fn answer(id: MessageId, answer: Answer, fx: &mut impl Effects<Self>) {
-        let msg = Handover::Confirm { id, answer };
+    fn confirm(id: MessageId, status: ConfirmStatus, fx: &mut impl Effects<Self>) {
+        let msg = ProducerMessage::Confirm { id, status };
         fx.send(id.producer.node, Either::Left(msg));
     }
 
-    /// Changes the log, and what is on the disk, in one write.
-    pub(super) fn write(&mut self, mut changes: Vec<Change>, fx: &mut impl Effects<Self>) {
+    /// Applies `changes` to the log atomically, and persists them if the log is durable.
+    pub(super) fn write(&mut self, mut changes: Vec<LogChange>, fx: &mut impl Effects<Self>) {
         let change = match changes.len() {
             0 => return,
             1 => changes.remove(0),
-            _ => Change::Together(changes),
+            _ => LogChange::Together(changes),
         };
         if self.settings.durability == Durability::OnDisk {
             fx.persist(change.clone());
@@ -329,204 +348,218 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
     }
 }
 
-/// What members say.
+/// Handlers for consumer requests.
 impl<Q: AtLeast<FairLoss>> Broker<Q> {
     fn on_poll(
         &mut self,
         member: NodeId,
         incarnation: u32,
         generation: Generation,
-        wants: &[Position],
+        positions: &[PartitionOffset],
         fx: &mut impl Effects<Self>,
     ) {
-        // It was sent before a crash: the member that is there now has not said anything.
-        let number = self.settings.groups.of(member);
+        // Ignore a poll from an earlier incarnation. It does not show that the current incarnation is alive.
+        let number = self.settings.groups.group_of(member);
         let group = self.group(number);
-        if group.knows_later(member, incarnation) {
+        if group.is_stale_incarnation(member, incarnation) {
             return;
         }
-        fx.arm(BrokerTimer(member), self.settings.session);
+        fx.arm(SessionTimer(member), self.settings.session_timeout);
         let group = self.group(number);
         if group.join(member, incarnation) {
             return self.rebalance(number, fx);
         }
         if generation != group.generation() {
-            return self.assign(number, member, fx);
+            return self.send_assignment(number, member, fx);
         }
-        if group.hand_over(member) {
-            group.change();
-            return self.tell_all(number, fx);
+        if group.complete_revocation(member) {
+            group.bump_generation();
+            return self.send_assignments(number, fx);
         }
-        for position in wants {
-            if self.group(number).reader(position.partition) == Some(member) {
-                self.serve(number, *position, fx);
+        for position in positions {
+            if self.group(number).owner(position.partition) == Some(member) {
+                self.serve_fetch(number, *position, fx);
             }
         }
     }
 
-    /// A member is there no longer, or works for too long.
+    /// Removes a member whose session has timed out or that has exceeded the maximum poll interval, and rebalances its
+    /// group.
     fn on_leave(&mut self, member: NodeId, fx: &mut impl Effects<Self>) {
-        let number = self.settings.groups.of(member);
+        let number = self.settings.groups.group_of(member);
         self.group(number).leave(member);
         self.rebalance(number, fx);
     }
 
-    /// Sends the reader of a partition in a group what is there from this position on, or lets it wait.
-    fn serve(&mut self, group: u8, from: Position, fx: &mut impl Effects<Self>) {
+    /// Sends the records starting at `from` to the partition's owner in `group`. If there are none, the fetch stays
+    /// pending until a record is appended.
+    fn serve_fetch(&mut self, group: u8, from: PartitionOffset, fx: &mut impl Effects<Self>) {
         let known = self.store.partition(from.partition);
-        // Some may be gone before the member has read them: then it reads on elsewhere.
+        // If retention has deleted the requested offset, apply the offset reset policy.
         let wanted = match known {
-            Some(partition) if from.offset < partition.start() => {
-                match self.beginning(group, from.partition, fx) {
+            Some(partition) if from.offset < partition.start_offset() => {
+                match self.reset_offset(group, from.partition, fx) {
                     Some(offset) => offset,
                     None => return self.rebalance(group, fx),
                 }
             }
             _ => from.offset,
         };
-        let next = known.map(|partition| partition.next(wanted, self.settings.batch));
+        let next = known.map(|partition| partition.fetch(wanted, self.settings.max_poll_records));
         let (offset, records) = next.unwrap_or_default();
         if records.is_empty() {
-            self.waiting.insert((group, from.partition), wanted);
-        } else if let Some(reader) = self.group(group).reader(from.partition) {
+            self.pending_fetches.insert((group, from.partition), wanted);
+        } else if let Some(reader) = self.group(group).owner(from.partition) {
             let generation = self.group(group).generation();
-            let msg = Reading::Records {
+            let msg = GroupMessage::Records {
                 generation,
-                from: Position { offset, ..from },
+                from: PartitionOffset { offset, ..from },
                 records,
             };
             fx.send(reader, Either::Right(msg));
         }
     }
 
-    /// A commit counts if it goes on where the last one ended, and comes from who reads the partition now.
+    /// Handles an offset commit. The commit takes effect only if it comes from the partition's owner in the current
+    /// generation and continues from the last committed offset.
     fn on_commit(
         &mut self,
         member: NodeId,
         generation: Generation,
-        from: Position,
-        upto: u64,
+        from: PartitionOffset,
+        end_offset: u64,
         fx: &mut impl Effects<Self>,
     ) {
-        let number = self.settings.groups.of(member);
+        let number = self.settings.groups.group_of(member);
         let group = self.group(number);
-        if generation != group.generation() || group.reader(from.partition) != Some(member) {
+        if generation != group.generation() || group.owner(from.partition) != Some(member) {
             return fx.mark("commit_refused");
         }
         let committed = self.store.committed(number, from.partition);
-        let skipped = Position {
+        let skipped = PartitionOffset {
             offset: committed,
             ..from
         };
-        // Nothing is there any more between the two, or nothing ever was; or the group has begun elsewhere.
-        let has_begun = self.settings.reset != Reset::Earliest
-            && self.store.offset(number, from.partition).is_none();
-        let goes_on = has_begun || self.store.read(skipped, from.offset).next().is_none();
+        // A commit may skip a range that has no retained records. It may also start at a position that the offset
+        // reset policy chose.
+        let started_from_reset = self.settings.offset_reset != OffsetReset::Earliest
+            && self.store.resume_offset(number, from.partition).is_none();
+        let is_contiguous =
+            started_from_reset || self.store.read(skipped, from.offset).next().is_none();
         let end = self
             .store
             .partition(from.partition)
-            .map_or(0, Partition::end);
-        let upto = upto.min(end);
-        if goes_on && upto > committed {
+            .map_or(0, Partition::end_offset);
+        let end_offset = end_offset.min(end);
+        if is_contiguous && end_offset > committed {
             let offset = from.offset.max(committed);
-            let from = Position { offset, ..from };
-            if self.settings.commit == Commit::WithResult {
-                let records = self.store.read(from, upto);
-                let counted = records.filter(|_| self.settings.counts);
+            let from = PartitionOffset { offset, ..from };
+            if self.settings.commit_mode == CommitMode::WithResult {
+                let records = self.store.read(from, end_offset);
+                let counted = records.filter(|_| self.settings.count_by_key);
                 let counted = counted.map(|(_, record)| &record.key);
-                let counted = self.store.tally().with(number, counted);
-                let mut changes = vec![Change::Committed(number, from, upto)];
-                changes.extend(counted.counts().map(Change::Counted));
+                let counted = self.store.counts().incremented(number, counted);
+                let mut changes = vec![LogChange::Committed(number, from, end_offset)];
+                changes.extend(counted.iter().map(LogChange::Counted));
                 self.write(changes, fx);
-                let records = self.store.read(from, upto);
-                Self::tell(records.map(|(at, record)| (number, at, record)), fx);
-                Self::tell_counts(&counted, fx);
+                let records = self.store.read(from, end_offset);
+                Self::report_results(records.map(|(at, record)| (number, at, record)), fx);
+                Self::report_counts(&counted, fx);
             } else {
-                self.write(vec![Change::Committed(number, from, upto)], fx);
+                self.write(vec![LogChange::Committed(number, from, end_offset)], fx);
             }
         }
-        let upto = Position {
-            offset: self.store.committed(number, from.partition).min(upto),
+        let end_offset = PartitionOffset {
+            offset: self.store.committed(number, from.partition).min(end_offset),
             ..from
         };
-        let msg = Reading::Committed { generation, upto };
+        let msg = GroupMessage::Committed {
+            generation,
+            end: end_offset,
+        };
         fx.send(member, Either::Right(msg));
     }
 
-    /// The results of these records are written.
-    fn tell<'a>(
-        records: impl Iterator<Item = (u8, Position, &'a Record)>,
+    /// Reports these records as processed, after their results have been written.
+    fn report_results<'a>(
+        records: impl Iterator<Item = (u8, PartitionOffset, &'a LogRecord)>,
         fx: &mut impl Effects<Self>,
     ) {
-        for (group, at, Record { id, key, .. }) in records {
+        for (group, position, LogRecord { id, key, .. }) in records {
             let (id, key) = (id.for_group(group), key.clone());
-            fx.indicate(Progress::Read { id, key, at });
+            fx.indicate(MessageEvent::Read { id, key, position });
         }
     }
 
-    /// These counts are written.
-    fn tell_counts(counts: &Tally, fx: &mut impl Effects<Self>) {
-        for count in counts.counts() {
+    /// Reports per-key counts that have been written.
+    fn report_counts(counts: &KeyCounts, fx: &mut impl Effects<Self>) {
+        for count in counts.iter() {
             fx.indicate(count.into());
         }
     }
 
-    /// A group has changed, or what it is to read.
+    /// Reassigns a group's partitions after a membership change or a change of its offsets.
     fn rebalance(&mut self, number: u8, fx: &mut impl Effects<Self>) {
         fx.mark("rebalanced");
         let partitions = self.settings.partitions;
-        self.group(number).balance(partitions);
-        self.tell_all(number, fx);
+        self.group(number).assign_partitions(partitions);
+        self.send_assignments(number, fx);
     }
 
-    /// All members of a group hear what is theirs.
-    fn tell_all(&mut self, number: u8, fx: &mut impl Effects<Self>) {
-        self.waiting.retain(|(group, _), _| *group != number);
+    /// Cancels a group's pending fetches and sends each member its assignment.
+    fn send_assignments(&mut self, number: u8, fx: &mut impl Effects<Self>) {
+        self.pending_fetches
+            .retain(|(group, _), _| *group != number);
         let members: Vec<NodeId> = self.group(number).members().collect();
         for member in members {
-            self.assign(number, member, fx);
+            self.send_assignment(number, member, fx);
         }
     }
 
-    /// Tells a member what is its own.
-    fn assign(&self, number: u8, member: NodeId, fx: &mut impl Effects<Self>) {
+    /// Sends a member its assigned partitions and their starting offsets, or `NoOffset` if a partition has no valid
+    /// offset.
+    fn send_assignment(&self, number: u8, member: NodeId, fx: &mut impl Effects<Self>) {
         let group = &self.groups[&number];
         let generation = group.generation();
         let mut positions = Vec::new();
-        for partition in group.share(member) {
-            let offset = self.store.offset(number, partition);
-            let Some(offset) = offset.or_else(|| self.beginning(number, partition, fx)) else {
-                let msg = Reading::NoOffset {
+        for partition in group.assignment(member) {
+            let offset = self.store.resume_offset(number, partition);
+            let Some(offset) = offset.or_else(|| self.reset_offset(number, partition, fx)) else {
+                let msg = GroupMessage::NoOffset {
                     generation,
                     partition,
                 };
                 return fx.send(member, Either::Right(msg));
             };
-            positions.push(Position { partition, offset });
+            positions.push(PartitionOffset { partition, offset });
         }
-        let msg = Reading::Assign {
+        let msg = GroupMessage::Assign {
             generation,
             positions,
         };
         fx.send(member, Either::Right(msg));
     }
 
-    /// Where a group begins that has no offset in a partition, if there is a rule.
-    fn beginning(&self, group: u8, partition: u32, fx: &mut impl Effects<Self>) -> Option<u64> {
+    /// Returns the starting offset for a group without a valid committed offset in `partition`. Returns `None` if the
+    /// reset policy is `None` and no replay has set an offset.
+    fn reset_offset(&self, group: u8, partition: u32, fx: &mut impl Effects<Self>) -> Option<u64> {
         let known = self.store.partition(partition);
-        match (self.settings.reset, self.store.replayed(group, partition)) {
-            (Reset::Earliest, _) => Some(known.map_or(0, Partition::start)),
+        match (
+            self.settings.offset_reset,
+            self.store.replay_start(group, partition),
+        ) {
+            (OffsetReset::Earliest, _) => Some(known.map_or(0, Partition::start_offset)),
             (_, Some(offset)) => Some(offset),
-            (Reset::Latest, None) => {
+            (OffsetReset::Latest, None) => {
                 fx.mark("begins_at_end");
-                Some(known.map_or(0, Partition::end))
+                Some(known.map_or(0, Partition::end_offset))
             }
-            (Reset::None, None) => None,
+            (OffsetReset::None, None) => None,
         }
     }
 }
 
-/// FNV-1a, so that a key has the same partition in every build.
+/// Hashes a key with FNV-1a, so that the key maps to the same partition in every build.
 fn hash(key: &str) -> u64 {
     key.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)

@@ -1,6 +1,6 @@
-//! The group of consumers: who belongs to it, and who reads which partition.
+//! Consumer groups: membership and partition assignment.
 //!
-//! Source: the group protocol of Kafka (KIP-62), and its incremental cooperative rebalancing (KIP-429).
+//! Source: Kafka's group protocol (KIP-62) and incremental cooperative rebalancing (KIP-429).
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -10,16 +10,16 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::id::NodeId;
 
-/// The members of a group between two changes. Each change begins a greater one.
+/// The generation of a consumer group. It increases with every change of membership or assignment.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct Generation {
-    /// The life of the broker: it forgets the group in a crash.
+    /// The broker's incarnation. A crash loses the group's membership.
     pub incarnation: u32,
-    /// The number of the change in this life, from 1; 0 if there was none.
+    /// Number of group changes in this incarnation.
     pub number: u32,
-    /// How often the group's offsets were rewound in this incarnation of the broker.
+    /// Number of times that the group's offsets were rewound in this incarnation.
     pub rewinds: u32,
 }
 
@@ -33,17 +33,17 @@ impl fmt::Display for Generation {
     }
 }
 
-/// Several groups may read a log, each all of it and at its own pace.
+/// The consumer groups of a log. Each group reads the whole log at an independent pace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Groups {
-    /// How many there are, at least 1.
+pub struct ConsumerGroups {
+    /// Number of groups, at least 1.
     pub count: u8,
-    /// The first consumer. It and those behind it belong to the groups in turn.
-    pub first: NodeId,
+    /// The first consumer. Consumers are assigned to groups in round-robin order, starting with this node.
+    pub first_consumer: NodeId,
 }
 
-impl Groups {
-    /// Their numbers, from 1; a group that is alone has the number 0.
+impl ConsumerGroups {
+    /// Returns the group numbers. They start at 1, except that a single group has the number 0.
     pub fn numbers(self) -> impl Iterator<Item = u8> + Clone {
         match self.count {
             0 | 1 => 0..=0,
@@ -51,50 +51,50 @@ impl Groups {
         }
     }
 
-    /// The number of the group to which a consumer belongs.
+    /// Returns the number of the group that a consumer belongs to.
     #[must_use]
-    pub fn of(self, member: NodeId) -> u8 {
+    pub fn group_of(self, member: NodeId) -> u8 {
         if self.count <= 1 {
             return 0;
         }
-        let place = member.0.wrapping_sub(self.first.0) % u32::from(self.count);
-        u8::try_from(place).map_or(0, |place| place + 1)
+        let index = member.0.wrapping_sub(self.first_consumer.0) % u32::from(self.count);
+        u8::try_from(index).map_or(0, |index| index + 1)
     }
 }
 
-/// What becomes of partitions when the group changes.
+/// The protocol for reassigning partitions when a group changes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub enum Rebalance {
-    /// All members drop what they are at, and are given partitions anew.
+pub enum RebalanceProtocol {
+    /// All members abandon their current work and receive a new assignment.
     #[default]
     Eager,
-    /// Only so many change hands that all have equally many, and each of them only when its reader has given it up.
+    /// Only the partitions needed to balance the group move, and each moves only after its owner has released it.
     Cooperative,
 }
 
-/// What the broker knows of the group.
+/// The broker's state for one consumer group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Group {
-    rebalance: Rebalance,
+pub(super) struct GroupState {
+    rebalance: RebalanceProtocol,
     generation: Generation,
-    /// The members, with their lives.
+    /// Current members and their incarnations.
     members: BTreeMap<NodeId, u32>,
-    /// With cooperative rebalancing: who reads which partition.
-    readers: BTreeMap<u32, Reader>,
+    /// Owner of each partition.
+    owners: BTreeMap<u32, PartitionOwner>,
 }
 
-/// Who reads a partition.
+/// The group member that a partition is assigned to.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Reader {
+struct PartitionOwner {
     node: NodeId,
-    /// To whom it is to give the partition up.
-    next: Option<NodeId>,
+    /// Member that receives the partition once the current owner has released it.
+    next_owner: Option<NodeId>,
 }
 
-impl Group {
-    /// Nobody has been heard of in this life of the broker.
-    pub(super) fn new(rebalance: Rebalance, incarnation: u32) -> Self {
-        Group {
+impl GroupState {
+    /// Creates an empty group for this incarnation of the broker.
+    pub(super) fn new(rebalance: RebalanceProtocol, incarnation: u32) -> Self {
+        GroupState {
             rebalance,
             generation: Generation {
                 incarnation,
@@ -102,7 +102,7 @@ impl Group {
                 rewinds: 0,
             },
             members: BTreeMap::new(),
-            readers: BTreeMap::new(),
+            owners: BTreeMap::new(),
         }
     }
 
@@ -114,114 +114,128 @@ impl Group {
         self.members.keys().copied()
     }
 
-    /// Has a later life of this process been heard of?
-    pub(super) fn knows_later(&self, node: NodeId, incarnation: u32) -> bool {
+    /// Returns `true` if a later incarnation of `node` has joined the group.
+    pub(super) fn is_stale_incarnation(&self, node: NodeId, incarnation: u32) -> bool {
         let known = self.members.get(&node);
         known.is_some_and(|known| *known > incarnation)
     }
 
-    /// A process is there; true if that is news.
+    /// Adds a member. Returns `true` and starts a new generation if the node or its incarnation is new.
     pub(super) fn join(&mut self, node: NodeId, incarnation: u32) -> bool {
         let is_new = self.members.insert(node, incarnation) != Some(incarnation);
         if is_new {
-            self.change();
+            self.bump_generation();
         }
         is_new
     }
 
-    /// A process is there no longer.
+    /// Removes a member and starts a new generation.
     pub(super) fn leave(&mut self, node: NodeId) {
         self.members.remove(&node);
-        self.change();
+        self.bump_generation();
     }
 
-    /// A new generation begins.
-    pub(super) fn change(&mut self) {
+    /// Starts a new generation.
+    pub(super) fn bump_generation(&mut self) {
         self.generation.number += 1;
     }
 
     /// Starts a generation in which members must discard their positions, because the offsets were rewound.
     pub(super) fn rewind(&mut self) {
         self.generation.rewinds += 1;
-        self.change();
+        self.bump_generation();
     }
 
-    /// Spreads so many partitions over the members.
-    pub(super) fn balance(&mut self, partitions: u32) {
-        if self.rebalance == Rebalance::Eager {
+    /// Assigns partitions `0..partitions` to the members, according to the rebalance protocol.
+    pub(super) fn assign_partitions(&mut self, partitions: u32) {
+        if self.rebalance == RebalanceProtocol::Eager {
             let members: Vec<NodeId> = self.members().collect();
-            let turns = (0..partitions).zip(members.into_iter().cycle());
-            let reader = |(partition, node)| (partition, Reader { node, next: None });
-            self.readers = turns.map(reader).collect();
+            let round_robin = (0..partitions).zip(members.into_iter().cycle());
+            let owner = |(partition, node)| {
+                (
+                    partition,
+                    PartitionOwner {
+                        node,
+                        next_owner: None,
+                    },
+                )
+            };
+            self.owners = round_robin.map(owner).collect();
             return;
         }
         let members = &self.members;
-        self.readers
-            .retain(|_, reader| members.contains_key(&reader.node));
-        let mut room = self.room(partitions);
-        let mut has_room = |node: &NodeId| match room.get_mut(node) {
+        self.owners
+            .retain(|_, owner| members.contains_key(&owner.node));
+        let mut remaining_quotas = self.quotas(partitions);
+        let mut take_quota = |node: &NodeId| match remaining_quotas.get_mut(node) {
             Some(left) if *left > 0 => {
                 *left -= 1;
                 true
             }
             _ => false,
         };
-        // Whoever reads a partition goes on as long as it has room for it.
+        // Sticky assignment: each owner keeps its partitions up to its quota.
         let mut free = Vec::new();
         for partition in 0..partitions {
-            match self.readers.get_mut(&partition) {
-                Some(reader) if has_room(&reader.node) => reader.next = None,
+            match self.owners.get_mut(&partition) {
+                Some(owner) if take_quota(&owner.node) => owner.next_owner = None,
                 _ => free.push(partition),
             }
         }
-        let others = room
+        let others = remaining_quotas
             .into_iter()
             .flat_map(|(node, left)| (0..left).map(move |_| node));
         for (partition, node) in free.into_iter().zip(others) {
-            let reader = self.readers.entry(partition);
-            let new = Reader { node, next: None };
-            reader
-                .and_modify(|reader| reader.next = Some(node))
+            let owner = self.owners.entry(partition);
+            let new = PartitionOwner {
+                node,
+                next_owner: None,
+            };
+            owner
+                .and_modify(|owner| owner.next_owner = Some(node))
                 .or_insert(new);
         }
     }
 
-    /// How many partitions each member is to have: if they cannot all have equally many, who has most has one more.
-    fn room(&self, partitions: u32) -> BTreeMap<NodeId, u32> {
+    /// Returns the target number of partitions for each member. If the partitions do not divide evenly, the members
+    /// that currently own the most get one extra.
+    fn quotas(&self, partitions: u32) -> BTreeMap<NodeId, u32> {
         let mut members: Vec<NodeId> = self.members().collect();
-        let has = |node: &NodeId| self.readers.values().filter(|it| it.node == *node).count();
-        members.sort_by_key(|node| Reverse(has(node)));
+        let owned = |node: &NodeId| self.owners.values().filter(|it| it.node == *node).count();
+        members.sort_by_key(|node| Reverse(owned(node)));
         let count = u32::try_from(members.len()).unwrap_or(u32::MAX).max(1);
-        let more = (0..).map(|place| u32::from(place < partitions % count));
+        let more = (0..).map(|index| u32::from(index < partitions % count));
         let members = members.into_iter().zip(more);
         members
             .map(|(node, more)| (node, partitions / count + more))
             .collect()
     }
 
-    /// A member has heard of the present generation: what it was to give up is given up. True if that was anything.
-    pub(super) fn hand_over(&mut self, member: NodeId) -> bool {
-        let mut is_any = false;
-        for reader in self.readers.values_mut() {
-            if reader.node == member
-                && let Some(next) = reader.next.take()
+    /// Transfers the partitions revoked from `member` to their next owners, after the member has acknowledged the
+    /// current generation. Returns `true` if any partition moved.
+    pub(super) fn complete_revocation(&mut self, member: NodeId) -> bool {
+        let mut moved_any = false;
+        for owner in self.owners.values_mut() {
+            if owner.node == member
+                && let Some(next) = owner.next_owner.take()
             {
-                reader.node = next;
-                is_any = true;
+                owner.node = next;
+                moved_any = true;
             }
         }
-        is_any
+        moved_any
     }
 
-    /// What a member is to read from now on.
-    pub(super) fn share(&self, member: NodeId) -> impl Iterator<Item = u32> + '_ {
-        let is_its = move |reader: &Reader| reader.node == member && reader.next.is_none();
-        let readers = self.readers.iter();
-        readers.filter_map(move |(partition, reader)| is_its(reader).then_some(*partition))
+    /// Returns the partitions assigned to `member`, excluding those that are being revoked.
+    pub(super) fn assignment(&self, member: NodeId) -> impl Iterator<Item = u32> + '_ {
+        let is_assigned =
+            move |owner: &PartitionOwner| owner.node == member && owner.next_owner.is_none();
+        let owners = self.owners.iter();
+        owners.filter_map(move |(partition, owner)| is_assigned(owner).then_some(*partition))
     }
 
-    /// Who reads a partition.
-    pub(super) fn reader(&self, partition: u32) -> Option<NodeId> {
-        self.readers.get(&partition).map(|reader| reader.node)
+    /// Returns the current owner of a partition.
+    pub(super) fn owner(&self, partition: u32) -> Option<NodeId> {
+        self.owners.get(&partition).map(|owner| owner.node)
     }
 }

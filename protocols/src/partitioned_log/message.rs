@@ -1,4 +1,4 @@
-//! The messages between the broker and the members of a group.
+//! Messages between a log broker and the members of a consumer group.
 
 use core::fmt;
 
@@ -8,110 +8,112 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::either::Either;
 
 use super::group::Generation;
-use super::store::Record;
-use crate::messaging::{Handover, Position};
+use super::store::LogRecord;
+use crate::messaging::{PartitionOffset, ProducerMessage};
 
-/// When a member commits the offset of what it has read.
+/// The point at which a consumer commits the offset of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Commit {
-    /// Before it processes the records: each is processed at most once.
+pub enum CommitMode {
+    /// Before processing the records (at-most-once).
     BeforeProcessing,
-    /// When it has processed them: each is processed at least once.
+    /// After processing the records (at-least-once).
     AfterProcessing,
-    /// The offset and what comes of the records are one write at the broker: each has its effect exactly once.
+    /// Atomically with the processing results, in one write at the broker (exactly-once).
     WithResult,
 }
 
-/// What travels: between producers and broker, and between broker and members.
-pub type Message = Either<Handover, Reading>;
+/// Any message in a log cluster.
+pub type Message = Either<ProducerMessage, GroupMessage>;
 
-/// What the broker and the members of a group say to each other.
+/// A message between the broker and a member of a consumer group.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Reading {
-    /// A member is there, and wants to have the records from these positions on.
+pub enum GroupMessage {
+    /// Consumer to broker: a heartbeat that also fetches records.
     Poll {
-        /// Its life.
+        /// The consumer's incarnation.
         incarnation: u32,
-        /// The last generation that it knows.
+        /// The latest generation that the consumer knows.
         generation: Generation,
-        /// Where it wants to read.
-        wants: Vec<Position>,
+        /// Positions to fetch from.
+        fetch_positions: Vec<PartitionOffset>,
     },
-    /// To a member: these partitions are yours, from what the group has committed on.
+    /// Broker to consumer: a partition assignment.
     Assign {
-        /// In this generation.
+        /// Generation of the assignment.
         generation: Generation,
-        /// One position in each.
-        positions: Vec<Position>,
+        /// Starting position in each assigned partition, normally the committed offset.
+        positions: Vec<PartitionOffset>,
     },
-    /// To a member: what it wanted.
+    /// Broker to consumer: fetched records.
     Records {
-        /// In this generation.
+        /// Current generation.
         generation: Generation,
-        /// Where the first one stands.
-        from: Position,
-        /// One or more.
-        records: Vec<Record>,
+        /// Position of the first record.
+        from: PartitionOffset,
+        /// One or more records.
+        records: Vec<LogRecord>,
     },
-    /// A member has read from this position up to this offset.
+    /// Consumer to broker: commits a range of offsets.
     Commit {
-        /// In this generation: in a later one the partition may be somebody else's.
+        /// The consumer's generation. In a later generation, another consumer may own the partition.
         generation: Generation,
-        /// From here …
-        from: Position,
-        /// … up to here.
-        upto: u64,
+        /// Start of the range.
+        from: PartitionOffset,
+        /// End offset of the range (exclusive).
+        end: u64,
     },
-    /// To a member: the group has read up to this position.
+    /// Broker to consumer: confirms an offset commit.
     Committed {
-        /// In this generation.
+        /// Current generation.
         generation: Generation,
-        /// Up to here.
-        upto: Position,
+        /// Committed position (exclusive).
+        end: PartitionOffset,
     },
-    /// To a member: the group has no offset in this partition of yours, and there is no rule where to begin.
+    /// Broker to consumer: the group has no valid offset in an assigned partition, and no reset policy.
     NoOffset {
-        /// In this generation.
+        /// Current generation.
         generation: Generation,
-        /// The partition.
+        /// Partition without an offset.
         partition: u32,
     },
-    /// A member works at a batch for too long: others are to have its partitions.
+    /// Consumer to broker: the consumer exceeded the maximum poll interval and leaves the group.
     Leave {
-        /// In this generation.
+        /// The consumer's generation.
         generation: Generation,
     },
 }
 
-impl fmt::Display for Reading {
+impl fmt::Display for GroupMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let list = |f: &mut fmt::Formatter<'_>, positions: &[Position]| {
+        let list = |f: &mut fmt::Formatter<'_>, positions: &[PartitionOffset]| {
             for position in positions {
                 write!(f, " {position}")?;
             }
             f.write_str("}")
         };
         match self {
-            Reading::Poll {
-                generation, wants, ..
+            GroupMessage::Poll {
+                generation,
+                fetch_positions,
+                ..
             } => {
                 write!(f, "Poll{{{generation}")?;
-                list(f, wants)
+                list(f, fetch_positions)
             }
-            Reading::Leave { generation } => write!(f, "Leave{{{generation}}}"),
-            Reading::Assign {
+            GroupMessage::Leave { generation } => write!(f, "Leave{{{generation}}}"),
+            GroupMessage::Assign {
                 generation,
                 positions,
             } => {
                 write!(f, "Assign{{{generation}")?;
                 list(f, positions)
             }
-            Reading::Records { from, records, .. } => {
+            GroupMessage::Records { from, records, .. } => {
                 write!(f, "Records{{{from}, {}}}", records.len())
             }
-            Reading::Commit { from, upto, .. } => write!(f, "Commit{{{from} to {upto}}}"),
-            Reading::Committed { upto, .. } => write!(f, "Committed{{{upto}}}"),
-            Reading::NoOffset { partition, .. } => write!(f, "NoOffset{{p{partition}}}"),
+            GroupMessage::Commit { from, end, .. } => write!(f, "Commit{{{from} to {end}}}"),
+            GroupMessage::Committed { end, .. } => write!(f, "Committed{{{end}}}"),
+            GroupMessage::NoOffset { partition, .. } => write!(f, "NoOffset{{p{partition}}}"),
         }
     }
 }

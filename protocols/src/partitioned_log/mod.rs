@@ -1,33 +1,36 @@
-//! A partitioned log: producers append records, and groups of consumers read them, each partition by one consumer of a group.
+//! A Kafka-style partitioned log. Producers append records, and consumer groups read them. Within a group, each
+//! partition is assigned to one consumer.
 //!
-//! Source: Kreps, Narkhede, Rao 2011 ("Kafka: a distributed messaging system for log processing"); Kleppmann 2017, chapter 11. A record
-//! stays where it is when it is read: each group has an offset in each partition. Order is kept within a partition. Without
-//! failures a record that is read alone costs 6 messages: publish, confirm, poll, records, commit, committed; records that are read
-//! together share the last four.
+//! Source: Kreps, Narkhede and Rao 2011 ("Kafka: a distributed messaging system for log processing"); Kleppmann 2017,
+//! chapter 11. Reading a record does not remove it. Instead, each group has a committed offset in each partition.
+//! Records are ordered within a partition.
+//!
+//! Without failures, a single record costs 6 messages: publish, confirm, poll, records, commit and committed. Records
+//! in the same batch share the last four.
 
 mod broker;
+mod captured;
+mod consumer;
+mod counts;
 mod group;
 pub mod in_sync;
-mod member;
 mod message;
-mod noted;
 mod offsets;
 mod partition;
 mod quorum;
 mod retention;
 mod store;
-mod tally;
 #[cfg(test)]
 mod tests;
 
-pub use crate::messaging::Position;
-pub use broker::{Broker, BrokerSettings, BrokerTimer, Room, Spread};
-pub use group::{Generation, Groups, Rebalance};
-pub use member::{Events, Member, MemberSettings, MemberTimer};
-pub use message::{Commit, Message, Reading};
-pub use offsets::{Offsets, Reset};
+pub use crate::messaging::PartitionOffset;
+pub use broker::{Broker, BrokerSettings, LogLimits, Partitioner, SessionTimer};
+pub use consumer::{EventStyle, LogConsumer, LogConsumerSettings, LogConsumerTimer};
+pub use counts::{KeyCount, KeyCounts};
+pub use group::{ConsumerGroups, Generation, RebalanceProtocol};
+pub use message::{CommitMode, GroupMessage, Message};
+pub use offsets::{CommittedOffsets, OffsetReset};
 pub use partition::Partition;
-pub use quorum::{Command, Quorum, QuorumTimer};
+pub use quorum::{QuorumBroker, QuorumCommand, QuorumTimer};
 pub use retention::Retention;
-pub use store::{Change, Record, Store};
-pub use tally::{Count, Tally};
+pub use store::{LogChange, LogRecord, LogStore};

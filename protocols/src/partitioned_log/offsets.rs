@@ -1,87 +1,97 @@
-//! Up to where groups have read: a log of its own.
+//! The committed offsets of consumer groups, which are stored in a separate log.
 //!
-//! Source: the topic `__consumer_offsets` of Apache Kafka. Each commit is a record, and its key is the group and the partition that it has
-//! read. The log is compacted at once: only the last record of each key stays. It lies on the same disks as the log that is read. Whoever
-//! comes back from a crash, or takes over, lets groups go on from what is there.
+//! Source: Kafka's `__consumer_offsets` topic. Each commit is a record whose key is the group and the partition. This
+//! log is compacted immediately, so it holds only the latest record per key. It is stored on the same disks as the data
+//! log. After a restart or a failover, groups resume from the stored offsets.
 
 use alloc::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::messaging::{Position, Replay};
+use crate::messaging::{PartitionOffset, Replay};
 
-/// Where a group begins in a partition in which it has no offset, or of which retention has deleted what it has not read.
+/// The starting position of a group that has no committed offset in a partition, or whose offset points to records that
+/// retention has deleted (`auto.offset.reset`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Reset {
-    /// At the first record that is there.
+pub enum OffsetReset {
+    /// The oldest retained record.
     Earliest,
-    /// Behind the last one.
+    /// The end of the partition.
     Latest,
-    /// Nowhere: its consumers stop, and somebody has to say where to read.
+    /// No automatic reset. The consumers stop until the offset is set explicitly.
     None,
 }
 
-/// The last commit of each group in each partition.
+/// The latest commit of each group in each partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Offsets {
-    read: BTreeMap<(u8, u32), Read>,
-    /// Where those begin that have no offset, if the log was replayed to a group, or to all (0): in each partition that there was.
-    replayed: BTreeMap<u8, BTreeMap<u32, u64>>,
+pub struct CommittedOffsets {
+    commits: BTreeMap<(u8, u32), CommittedRange>,
+    /// Starting offsets after a replay, by group and partition, for groups without a committed offset. Group 0 stands
+    /// for all groups. Covers the partitions that existed at the time of the replay.
+    replay_start: BTreeMap<u8, BTreeMap<u32, u64>>,
 }
 
-/// It has read from one offset up to another.
+/// The offset range `from..end` of a commit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct Read {
+struct CommittedRange {
     from: u64,
-    upto: u64,
+    end: u64,
 }
 
-impl Offsets {
-    /// A group has read all before this offset of a partition; `None` if it has never said so.
+impl CommittedOffsets {
+    /// Returns a group's committed offset in a partition, or `None` if the group has never committed one.
     #[must_use]
     pub fn committed(&self, group: u8, partition: u32) -> Option<u64> {
-        let read = self.read.get(&(group, partition));
-        read.map(|read| read.upto)
+        let range = self.commits.get(&(group, partition));
+        range.map(|range| range.end)
     }
 
-    /// Where a group begins in this partition if it has no offset, and the log was replayed to it.
+    /// Returns the offset at which a replay makes a group start if it has no committed offset, or `None` if no replay
+    /// applies to the group.
     #[must_use]
-    pub fn replayed(&self, group: u8, partition: u32) -> Option<u64> {
-        let replayed = self.replayed.get(&group).or(self.replayed.get(&0))?;
+    pub fn replay_start(&self, group: u8, partition: u32) -> Option<u64> {
+        let replayed = self
+            .replay_start
+            .get(&group)
+            .or(self.replay_start.get(&0))?;
         Some(replayed.get(&partition).copied().unwrap_or(0))
     }
 
-    /// What was read with each of these commits: by a group, from a position up to an offset.
-    pub fn last(&self) -> impl Iterator<Item = (u8, Position, u64)> + '_ {
-        self.read.iter().map(|((group, partition), read)| {
-            let (partition, offset) = (*partition, read.from);
-            (*group, Position { partition, offset }, read.upto)
+    /// Returns the latest commit of each group in each partition, as the group, the start position and the end offset.
+    pub fn last_commits(&self) -> impl Iterator<Item = (u8, PartitionOffset, u64)> + '_ {
+        self.commits.iter().map(|((group, partition), range)| {
+            let (partition, offset) = (*partition, range.from);
+            (*group, PartitionOffset { partition, offset }, range.end)
         })
     }
 
-    pub(super) fn commit(&mut self, group: u8, from: Position, upto: u64) {
-        let read = Read {
+    pub(super) fn commit(&mut self, group: u8, from: PartitionOffset, end: u64) {
+        let range = CommittedRange {
             from: from.offset,
-            upto,
+            end,
         };
-        self.read.insert((group, from.partition), read);
+        self.commits.insert((group, from.partition), range);
     }
 
-    /// These groups read all partitions once more. `there` are the offsets that each partition has, and the one behind them.
-    pub(super) fn rewind(&mut self, replay: Replay, there: &BTreeMap<u32, [u64; 2]>) {
+    /// Rewinds the offsets of the replayed groups in all partitions. `bounds` holds the log start offset and the log
+    /// end offset of each partition.
+    pub(super) fn rewind(&mut self, replay: Replay, bounds: &BTreeMap<u32, [u64; 2]>) {
         let begin = |(partition, [start, end]): (&u32, &[u64; 2])| {
             (*partition, replay.from.clamp(*start, *end))
         };
         if replay.group == 0 {
-            self.replayed.clear();
+            self.replay_start.clear();
         }
-        self.replayed
-            .insert(replay.group, there.iter().map(begin).collect());
-        let all = self.read.iter_mut();
-        for ((_, partition), read) in all.filter(|((group, _), _)| replay.is_for(*group)) {
-            let start = there.get(partition).map_or(0, |[start, _]| *start);
-            let upto = read.upto.min(replay.from).max(start);
-            *read = Read { from: upto, upto };
+        self.replay_start
+            .insert(replay.group, bounds.iter().map(begin).collect());
+        let all = self.commits.iter_mut();
+        for ((_, partition), range) in all.filter(|((group, _), _)| replay.applies_to(*group)) {
+            let start = bounds.get(partition).map_or(0, |[start, _]| *start);
+            let upto = range.end.min(replay.from).max(start);
+            *range = CommittedRange {
+                from: upto,
+                end: upto,
+            };
         }
     }
 }

@@ -1,4 +1,4 @@
-//! One partition: records with offsets that never change, though some of the records may be gone.
+//! One partition of the log. A record keeps its offset when other records are deleted or compacted away.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -7,138 +7,145 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::time::LocalTime;
 use sim_core::kernel::wire;
 
-use super::store::Record;
+use super::store::LogRecord;
 
-/// One partition.
+/// An append-only sequence of records, addressed by offset.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Partition {
-    /// In the order of their offsets. What was deleted or compacted leaves a gap.
-    records: VecDeque<Kept>,
-    /// The offset of the next record that comes in.
-    end: u64,
-    /// All before this offset is deleted.
-    start: u64,
-    /// Only the last record of each key is there before this offset.
-    compacted: u64,
+    /// Retained records, sorted by offset. Compaction leaves gaps in the offsets.
+    records: VecDeque<StoredRecord>,
+    /// Log end offset: the offset of the next appended record.
+    end_offset: u64,
+    /// Log start offset. All earlier records have been deleted.
+    start_offset: u64,
+    /// End of the compacted prefix, which holds only the latest record per key.
+    compacted_offset: u64,
     bytes: u64,
 }
 
-/// A record that is there.
+/// A retained record and its metadata.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct Kept {
+struct StoredRecord {
     offset: u64,
-    /// When it came in.
-    at: LocalTime,
+    /// Append time, on the broker's wall clock.
+    appended_at: LocalTime,
     bytes: u64,
-    record: Record,
+    record: LogRecord,
 }
 
 impl Partition {
-    /// The offset of the next record that comes in.
+    /// Returns the log end offset, which is the offset of the next appended record.
     #[must_use]
-    pub const fn end(&self) -> u64 {
-        self.end
+    pub const fn end_offset(&self) -> u64 {
+        self.end_offset
     }
 
-    /// All before this offset is deleted.
+    /// Returns the log start offset. All earlier records have been deleted.
     #[must_use]
-    pub const fn start(&self) -> u64 {
-        self.start
+    pub const fn start_offset(&self) -> u64 {
+        self.start_offset
     }
 
-    /// How many bytes its records take.
+    /// Returns the total size of the records, in bytes.
     #[must_use]
     pub const fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// How many records there are from this offset on.
+    /// Returns the number of retained records at or after `offset`.
     #[must_use]
     pub fn count_from(&self, offset: u64) -> u64 {
-        (self.records.len() - self.place(offset)) as u64
+        (self.records.len() - self.index_of(offset)) as u64
     }
 
-    /// The records from one offset up to another that are there, with their offsets.
-    pub fn read(&self, from: u64, upto: u64) -> impl Iterator<Item = (u64, &Record)> {
-        let (from, upto) = (self.place(from), self.place(upto));
-        let records = self.records.range(from..upto.max(from));
-        records.map(|kept| (kept.offset, &kept.record))
+    /// Returns the retained records in the range `from..end`, with their offsets.
+    pub fn read(&self, from: u64, end: u64) -> impl Iterator<Item = (u64, &LogRecord)> {
+        let (from, end) = (self.index_of(from), self.index_of(end));
+        let records = self.records.range(from..end.max(from));
+        records.map(|stored| (stored.offset, &stored.record))
     }
 
-    /// The next records from this offset on, at most so many and without a gap between them, and where the first one stands.
+    /// Returns up to `limit` records with consecutive offsets, starting at or after `from`, and the offset of the first
+    /// one.
     #[must_use]
-    pub fn next(&self, from: u64, most: u32) -> (u64, Vec<Record>) {
-        let records = self.records.range(self.place(from)..);
-        let first = records.clone().next().map_or(from, |kept| kept.offset);
-        let in_line = records
-            .zip(first..first.saturating_add(most.into()))
-            .take_while(|(kept, offset)| kept.offset == *offset);
+    pub fn fetch(&self, from: u64, limit: u32) -> (u64, Vec<LogRecord>) {
+        let records = self.records.range(self.index_of(from)..);
+        let first = records.clone().next().map_or(from, |stored| stored.offset);
+        let contiguous = records
+            .zip(first..first.saturating_add(limit.into()))
+            .take_while(|(stored, offset)| stored.offset == *offset);
         (
             first,
-            in_line.map(|(kept, _)| kept.record.clone()).collect(),
+            contiguous
+                .map(|(stored, _)| stored.record.clone())
+                .collect(),
         )
     }
 
-    /// The end of the records that are older than this, and of the oldest ones without which the rest has so many bytes.
+    /// Returns the offset below which retention deletes records. This covers the records appended before `cutoff` and,
+    /// oldest first, those that must go for the partition to fit in `bytes`.
     #[must_use]
-    pub fn outdated(&self, came_before: Option<LocalTime>, bytes: Option<u64>) -> u64 {
-        let mut left = self.bytes;
-        let is_outdated = |kept: &&Kept| {
-            let is_too_much = bytes.is_some_and(|bytes| left > bytes);
-            left -= kept.bytes;
-            is_too_much || came_before.is_some_and(|before| kept.at < before)
+    pub fn retention_offset(&self, cutoff: Option<LocalTime>, bytes: Option<u64>) -> u64 {
+        let mut remaining = self.bytes;
+        let is_expired = |stored: &&StoredRecord| {
+            let exceeds_size = bytes.is_some_and(|bytes| remaining > bytes);
+            remaining -= stored.bytes;
+            exceeds_size || cutoff.is_some_and(|before| stored.appended_at < before)
         };
-        let outdated = self.records.iter().take_while(is_outdated).last();
-        outdated.map_or(0, |kept| kept.offset + 1)
+        let last_expired = self.records.iter().take_while(is_expired).last();
+        last_expired.map_or(0, |stored| stored.offset + 1)
     }
 
-    /// Is half of what was read, all before this offset, new since it was last compacted, or more?
+    /// Returns `true` if more than half of the records before `end` have not been compacted yet.
     #[must_use]
-    pub fn is_worth_compacting(&self, upto: u64) -> bool {
-        let (clean, read) = (self.place(self.compacted), self.place(upto));
+    pub fn needs_compaction(&self, end: u64) -> bool {
+        let (clean, read) = (self.index_of(self.compacted_offset), self.index_of(end));
         read > 2 * clean
     }
 
-    /// Those records before this offset that have a later one of the same key there, with their offsets.
-    pub fn replaced(&self, upto: u64) -> impl Iterator<Item = (u64, &Record)> {
+    /// Returns the records before `end` that a later record with the same key, also before `end`, supersedes. Each
+    /// comes with its offset.
+    pub fn superseded(&self, end: u64) -> impl Iterator<Item = (u64, &LogRecord)> {
         let mut later = BTreeSet::new();
-        let before = self.records.range(..self.place(upto)).rev();
-        before.filter_map(move |Kept { offset, record, .. }| {
+        let before = self.records.range(..self.index_of(end)).rev();
+        before.filter_map(move |StoredRecord { offset, record, .. }| {
             (!later.insert(&record.key)).then_some((*offset, record))
         })
     }
 
-    /// The place of the first record at this offset or behind it.
-    fn place(&self, offset: u64) -> usize {
-        self.records.partition_point(|kept| kept.offset < offset)
+    /// Returns the index in `records` of the first record at or after `offset`.
+    fn index_of(&self, offset: u64) -> usize {
+        self.records
+            .partition_point(|stored| stored.offset < offset)
     }
 }
 
-/// What changes in it.
+/// Mutations, which the store performs when it applies a change.
 impl Partition {
-    pub(super) fn append(&mut self, record: Record, at: LocalTime) {
-        let (offset, bytes) = (self.end, wire::size(&record) as u64);
-        self.end += 1;
+    pub(super) fn append(&mut self, record: LogRecord, appended_at: LocalTime) {
+        let (offset, bytes) = (self.end_offset, wire::size(&record) as u64);
+        self.end_offset += 1;
         self.bytes += bytes;
-        self.records.push_back(Kept {
+        self.records.push_back(StoredRecord {
             offset,
-            at,
+            appended_at,
             bytes,
             record,
         });
     }
 
-    pub(super) fn delete(&mut self, upto: u64) {
-        for kept in self.records.drain(..self.place(upto)) {
-            self.bytes -= kept.bytes;
+    pub(super) fn delete(&mut self, end: u64) {
+        for stored in self.records.drain(..self.index_of(end)) {
+            self.bytes -= stored.bytes;
         }
-        self.start = self.start.max(upto);
+        self.start_offset = self.start_offset.max(end);
     }
 
-    pub(super) fn compact(&mut self, upto: u64) {
-        let replaced: BTreeSet<u64> = self.replaced(upto).map(|(offset, _)| offset).collect();
-        self.records.retain(|kept| !replaced.contains(&kept.offset));
-        self.bytes = self.records.iter().map(|kept| kept.bytes).sum();
-        self.compacted = upto;
+    pub(super) fn compact(&mut self, end: u64) {
+        let replaced: BTreeSet<u64> = self.superseded(end).map(|(offset, _)| offset).collect();
+        self.records
+            .retain(|stored| !replaced.contains(&stored.offset));
+        self.bytes = self.records.iter().map(|stored| stored.bytes).sum();
+        self.compacted_offset = end;
     }
 }

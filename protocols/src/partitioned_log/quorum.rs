@@ -1,13 +1,20 @@
-//! A partitioned log on several brokers that agree on each of its changes.
+//! A partitioned log whose brokers replicate every change through consensus.
 //!
-//! Source: Schneider 1990 (state machine approach); Redpanda, and the quorum queues of RabbitMQ, which stand on Raft. Needs a [replicated
-//! log](crate::replicated_log) beside fair-loss links. Cost: that of the log for each write, besides what [one broker](super::Broker) costs.
-//! Model: that of the log; a broker keeps nothing itself, and gets all from the log when it recovers.
+//! Source: Schneider 1990 (state machine approach); Redpanda and RabbitMQ's quorum queues, which are built on Raft.
+//! Requires a [replicated log](crate::replicated_log) and fair-loss links.
 //!
-//! Who leads the replicated log is the broker of the partitioned one. What it would write to its disk it appends, with its term and a number;
-//! what follows from a write is not seen before that is committed. A leader begins with an entry that says so. All brokers apply the
-//! changes of the last one who has begun, in order and once. What others have appended before or behind that never happened: nobody has heard
-//! of it.
+//! Cost: one replicated log entry per write, plus the cost of the [single-node broker](super::Broker).
+//!
+//! Fault model: the same as the replicated log's. A broker persists nothing itself and rebuilds its state from the
+//! replicated log after a restart.
+//!
+//! The leader of the replicated log runs the single-node broker. It appends each of the broker's disk writes to the
+//! replicated log, tagged with its term and a sequence number. The effects of a write become visible only after the
+//! entry commits.
+//!
+//! A new leader first appends a `Begun` entry. All brokers apply only the changes from the latest term that has a
+//! `Begun` entry, in order and exactly once. They ignore all other entries, which is safe because the effects of those
+//! entries were never visible.
 
 use alloc::collections::VecDeque;
 use core::fmt;
@@ -16,48 +23,48 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::wire;
 
-use super::in_sync::{Message, Replication, Term};
-use super::noted::Noted;
-use super::store::{Change, Store};
-use super::{Broker, BrokerSettings, BrokerTimer};
-use crate::messaging::{Messaging, Progress, Telling};
-use crate::replicated_log::{Demand, Notice, ReplicatedLog};
+use super::captured::CapturedEffects;
+use super::in_sync::{LeaderAndIsr, Message, ReplicationMessage};
+use super::store::{LogChange, LogStore};
+use super::{Broker, BrokerSettings, SessionTimer};
+use crate::messaging::{IndicationOnly, MessageEvent, Messaging};
+use crate::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
 
-/// After so many entries of the replicated log the state takes their place.
-const COMPACT_EVERY: u64 = 1_000;
+/// Number of replicated log entries between snapshots.
+const SNAPSHOT_INTERVAL: u64 = 1_000;
 
-/// What the brokers agree on.
+/// A command in the replicated log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Command {
-    /// From here on the leader of this term is the broker.
+pub enum QuorumCommand {
+    /// The leader of this term serves as the broker from this entry on.
     Begun(u64),
-    /// It changes the log.
+    /// A change to the partitioned log.
     Changed {
-        /// Its term.
+        /// Term of the leader that made the change.
         term: u64,
-        /// How many changes of it there were before.
+        /// Sequence number of the change within the term, starting at 0.
         number: u64,
-        /// The change.
-        change: Change,
+        /// Change to apply.
+        change: LogChange,
     },
 }
 
-impl fmt::Display for Command {
+impl fmt::Display for QuorumCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Command::Begun(term) => write!(f, "term {term} begun"),
-            Command::Changed { change, .. } => write!(f, "{change}"),
+            QuorumCommand::Begun(term) => write!(f, "term {term} begun"),
+            QuorumCommand::Changed { change, .. } => write!(f, "{change}"),
         }
     }
 }
 
-/// The timers.
+/// A timer of a quorum broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum QuorumTimer {
-    /// It is time to say who leads.
+    /// The leader announces its leadership again.
     Tell,
-    /// The leader has heard nothing of a consumer for too long.
-    Member(BrokerTimer),
+    /// A consumer's session timed out.
+    Member(SessionTimer),
 }
 
 impl fmt::Display for QuorumTimer {
@@ -69,57 +76,57 @@ impl fmt::Display for QuorumTimer {
     }
 }
 
-/// What has become of all that is committed.
+/// The state that results from applying all committed entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct Agreed {
-    store: Store,
-    /// The term of the last one who has begun.
+struct CommittedState {
+    store: LogStore,
+    /// Term of the latest `Begun` entry.
     term: u64,
-    /// How many of its changes there are.
+    /// Number of changes applied in that term.
     changes: u64,
 }
 
-/// One of the brokers, over links `Q`.
+/// One broker of a consensus-replicated log, over links with the guarantee `Q`.
 ///
-/// It marks what [the broker of one log](super::Broker) does, and tells the same.
+/// Emits the same marks and gauges as the [single-node broker](super::Broker).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Quorum<Q: AtLeast<FairLoss>> {
+pub struct QuorumBroker<Q: AtLeast<FairLoss>> {
     settings: BrokerSettings,
-    agreed: Agreed,
-    /// The last entry that is in a snapshot.
-    compacted: u64,
-    /// The term in which it leads the replicated log, if it does.
-    leads: Option<u64>,
-    leading: Option<Leading<Q>>,
+    committed: CommittedState,
+    /// Index of the last entry that the snapshot covers.
+    snapshot_index: u64,
+    /// Current term, if this node is the leader of the replicated log.
+    leader_term: Option<u64>,
+    leader_state: Option<LeaderState<Q>>,
 }
 
-/// What only the broker knows that serves.
+/// The volatile state of the leader while it serves as the broker.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Leading<Q: AtLeast<FairLoss>> {
+struct LeaderState<Q: AtLeast<FairLoss>> {
     broker: Broker<Q>,
-    /// How many changes it has appended.
+    /// Number of changes appended in this term.
     changes: u64,
-    /// What it does once so many of them are committed.
-    held: VecDeque<(u64, Effect<Broker<Q>>)>,
+    /// Withheld broker effects, each with the number of changes that must commit before it is released.
+    deferred: VecDeque<(u64, Effect<Broker<Q>>)>,
 }
 
-impl<Q: AtLeast<FairLoss>> Quorum<Q> {
-    /// A broker that knows nothing yet.
+impl<Q: AtLeast<FairLoss>> QuorumBroker<Q> {
+    /// Creates a broker with an empty log.
     #[must_use]
     pub fn new(settings: BrokerSettings) -> Self {
-        Quorum {
+        QuorumBroker {
             settings,
-            agreed: Agreed::default(),
-            compacted: 0,
-            leads: None,
-            leading: None,
+            committed: CommittedState::default(),
+            snapshot_index: 0,
+            leader_term: None,
+            leader_state: None,
         }
     }
 }
 
-impl<Q: AtLeast<FairLoss>> Protocol for Quorum<Q> {
-    type Offers = Telling<Messaging>;
-    type Needs = EitherPort<ReplicatedLog<Command>, Link<Message, Q>>;
+impl<Q: AtLeast<FairLoss>> Protocol for QuorumBroker<Q> {
+    type Offers = IndicationOnly<Messaging>;
+    type Needs = EitherPort<ReplicatedLog<QuorumCommand>, Link<Message, Q>>;
     type Timer = QuorumTimer;
     type Disk = ();
 
@@ -127,167 +134,184 @@ impl<Q: AtLeast<FairLoss>> Protocol for Quorum<Q> {
         match event {
             Event::Boot(_) => (),
             Event::Request(never) => match never {},
-            Event::Indication(Either::Left(notice)) => match notice {
-                Notice::Leader { term, leader } => self.on_leader(term, leader, fx),
-                Notice::Committed { index, command } => self.on_committed(index, command, fx),
-                Notice::Restored { index, state } => self.on_restored(index, &state, fx),
-                Notice::Readable(_) => (),
+            Event::Indication(Either::Left(indication)) => match indication {
+                LogIndication::Leader { term, leader } => self.on_leader(term, leader, fx),
+                LogIndication::Committed { index, command } => {
+                    self.on_committed(index, command, fx)
+                }
+                LogIndication::Restored { index, state } => self.on_restored(index, &state, fx),
+                LogIndication::Readable(_) => (),
             },
             Event::Indication(Either::Right(Arrival { from, msg })) => match msg {
                 Either::Left(msg) => {
-                    self.drive(Event::Indication(Arrival { from, msg }), fx);
+                    self.run_broker(Event::Indication(Arrival { from, msg }), fx);
                 }
-                Either::Right(Replication::WhoLeads) => self.tell(from, fx),
-                Either::Right(Replication::Leads(_)) => (),
+                Either::Right(ReplicationMessage::WhoLeads) => self.send_leader(from, fx),
+                Either::Right(ReplicationMessage::Leads(_)) => (),
                 Either::Right(_) => fx.mark("broker_message_refused"),
             },
-            Event::Timer(QuorumTimer::Member(timer)) => self.drive(Event::Timer(timer), fx),
-            Event::Timer(QuorumTimer::Tell) if self.leading.is_some() => self.tell_all(fx),
+            Event::Timer(QuorumTimer::Member(timer)) => self.run_broker(Event::Timer(timer), fx),
+            Event::Timer(QuorumTimer::Tell) if self.leader_state.is_some() => {
+                self.announce_leader(fx)
+            }
             Event::Timer(QuorumTimer::Tell) => (),
         }
     }
 }
 
-impl<Q: AtLeast<FairLoss>> Quorum<Q> {
+impl<Q: AtLeast<FairLoss>> QuorumBroker<Q> {
     fn on_leader(&mut self, term: u64, leader: Option<NodeId>, fx: &mut impl Effects<Self>) {
         self.resign(fx);
-        self.leads = (leader == Some(fx.me())).then_some(term);
-        if self.leads.is_some() {
-            fx.request(Either::Left(Demand::Append(Command::Begun(term))));
+        self.leader_term = (leader == Some(fx.me())).then_some(term);
+        if self.leader_term.is_some() {
+            fx.request(Either::Left(LogRequest::Append(QuorumCommand::Begun(term))));
         }
     }
 
-    fn on_committed(&mut self, index: u64, command: Command, fx: &mut impl Effects<Self>) {
+    fn on_committed(&mut self, index: u64, command: QuorumCommand, fx: &mut impl Effects<Self>) {
         match command {
-            Command::Begun(term) if term > self.agreed.term => {
-                (self.agreed.term, self.agreed.changes) = (term, 0);
+            QuorumCommand::Begun(term) if term > self.committed.term => {
+                (self.committed.term, self.committed.changes) = (term, 0);
                 self.resign(fx);
-                if self.leads == Some(term) {
-                    self.begin(fx);
+                if self.leader_term == Some(term) {
+                    self.become_leader(fx);
                 }
             }
-            Command::Changed {
+            QuorumCommand::Changed {
                 term,
                 number,
                 change,
-            } if (term, number) == (self.agreed.term, self.agreed.changes) => {
-                self.agreed.changes += 1;
-                self.agreed.store.apply(change);
-                self.go_on(fx);
+            } if (term, number) == (self.committed.term, self.committed.changes) => {
+                self.committed.changes += 1;
+                self.committed.store.apply(change);
+                self.emit_committed(fx);
             }
-            // It is in the log twice, or from somebody whose time was over.
-            Command::Begun(_) | Command::Changed { .. } => (),
+            // Ignore duplicate entries and entries from a deposed leader.
+            QuorumCommand::Begun(_) | QuorumCommand::Changed { .. } => (),
         }
-        if index.saturating_sub(self.compacted) >= COMPACT_EVERY {
-            self.compacted = index;
-            let (upto, state) = (index, wire::encode(&self.agreed));
-            fx.request(Either::Left(Demand::Compact { upto, state }));
+        if index.saturating_sub(self.snapshot_index) >= SNAPSHOT_INTERVAL {
+            self.snapshot_index = index;
+            let (last_index, state) = (index, wire::encode(&self.committed));
+            fx.request(Either::Left(LogRequest::Compact { last_index, state }));
         }
     }
 
     fn on_restored(&mut self, index: u64, state: &[u8], fx: &mut impl Effects<Self>) {
         match wire::decode(state) {
-            Some(agreed) => {
-                self.agreed = agreed;
-                self.compacted = index;
+            Some(committed) => {
+                self.committed = committed;
+                self.snapshot_index = index;
             }
             None => fx.mark("broker_message_refused"),
         }
     }
 
-    /// All that was committed before is here, and nothing else will be: it is the broker from now on.
-    fn begin(&mut self, fx: &mut impl Effects<Self>) {
-        self.leading = Some(Leading {
+    /// Starts serving as the broker after this leader's `Begun` entry has committed. The committed state is then
+    /// complete, because no later entry from an earlier term is applied.
+    fn become_leader(&mut self, fx: &mut impl Effects<Self>) {
+        self.leader_state = Some(LeaderState {
             broker: Broker::new(self.settings.clone()),
             changes: 0,
-            held: VecDeque::new(),
+            deferred: VecDeque::new(),
         });
         let boot = Boot {
-            disk: self.agreed.store.clone(),
-            incarnation: epoch(self.agreed.term),
+            disk: self.committed.store.clone(),
+            incarnation: epoch(self.committed.term),
         };
-        self.drive(Event::Boot(boot), fx);
-        self.tell_all(fx);
+        self.run_broker(Event::Boot(boot), fx);
+        self.announce_leader(fx);
     }
 
     fn resign(&mut self, fx: &mut impl Effects<Self>) {
-        if let Some(leading) = self.leading.take() {
-            for member in leading.broker.members() {
-                fx.disarm(QuorumTimer::Member(BrokerTimer(member)));
+        if let Some(leader_state) = self.leader_state.take() {
+            for member in leader_state.broker.members() {
+                fx.disarm(QuorumTimer::Member(SessionTimer(member)));
             }
             fx.disarm(QuorumTimer::Tell);
-            fx.level("lag", 0);
+            fx.gauge("lag", 0);
         }
     }
 
-    /// Everybody hears who leads, three times a session.
-    fn tell_all(&mut self, fx: &mut impl Effects<Self>) {
-        self.tell(Group::Others, fx);
-        let session = self.settings.session.as_nanos();
-        fx.arm(QuorumTimer::Tell, Span::from_nanos((session / 3).max(1)));
+    /// Announces this leader to all other nodes, three times per session timeout.
+    fn announce_leader(&mut self, fx: &mut impl Effects<Self>) {
+        self.send_leader(Group::Others, fx);
+        let session = self.settings.session_timeout.as_nanos();
+        fx.arm(
+            QuorumTimer::Tell,
+            SimDuration::from_nanos((session / 3).max(1)),
+        );
     }
 
-    fn tell(&self, to: impl Into<Group>, fx: &mut impl Effects<Self>) {
-        if self.leading.is_some() {
-            let (to, epoch) = (to.into(), epoch(self.agreed.term));
-            let msg = Either::Right(Replication::Leads(Term {
+    fn send_leader(&self, to: impl Into<Group>, fx: &mut impl Effects<Self>) {
+        if self.leader_state.is_some() {
+            let (to, epoch) = (to.into(), epoch(self.committed.term));
+            let msg = Either::Right(ReplicationMessage::Leads(LeaderAndIsr {
                 epoch,
                 leader: Some((fx.me(), epoch)),
-                ..Term::default()
+                ..LeaderAndIsr::default()
             }));
             fx.request(Either::Right(Transmit { to, msg }));
         }
     }
 
-    /// Lets the broker take an event, if it serves, and looks at what it does.
-    fn drive(&mut self, event: Event<Broker<Q>>, fx: &mut impl Effects<Self>) {
-        let Some(leading) = &mut self.leading else {
+    /// Passes an event to the broker, if this node is serving. Appends the broker's writes to the replicated log, and
+    /// defers its messages and indications until those writes commit.
+    fn run_broker(&mut self, event: Event<Broker<Q>>, fx: &mut impl Effects<Self>) {
+        let Some(leader_state) = &mut self.leader_state else {
             return;
         };
-        let mut noted = Noted::new(fx.env());
-        leading.broker.on(event, &mut noted);
-        for effect in noted.effects {
+        let mut captured = CapturedEffects::new(fx.env());
+        leader_state.broker.on(event, &mut captured);
+        for effect in captured.effects {
             match effect {
                 Effect::Persist(change) => {
-                    let command = Command::Changed {
-                        term: self.agreed.term,
-                        number: leading.changes,
+                    let command = QuorumCommand::Changed {
+                        term: self.committed.term,
+                        number: leader_state.changes,
                         change,
                     };
-                    leading.changes += 1;
-                    fx.request(Either::Left(Demand::Append(command)));
+                    leader_state.changes += 1;
+                    fx.request(Either::Left(LogRequest::Append(command)));
                 }
-                Effect::Arm(timer, span) => fx.arm(QuorumTimer::Member(timer), span),
+                Effect::Arm(timer, duration) => fx.arm(QuorumTimer::Member(timer), duration),
                 Effect::Disarm(timer) => fx.disarm(QuorumTimer::Member(timer)),
                 Effect::Mark(name) => fx.mark(name),
-                Effect::Level(name, value) => fx.level(name, value),
-                // It promises nothing, and has to be said before the write, which may outlive this leader.
-                Effect::Indicate(said @ Progress::Routed { .. }) => fx.indicate(said),
-                seen => leading.held.push_back((leading.changes, seen)),
+                Effect::Gauge(name, value) => fx.gauge(name, value),
+                // `Routed` makes no durability guarantee. It must be reported before the write, which may survive a
+                // crash of this leader.
+                Effect::Indicate(indication @ MessageEvent::Routed { .. }) => {
+                    fx.indicate(indication)
+                }
+                visible => leader_state
+                    .deferred
+                    .push_back((leader_state.changes, visible)),
             }
         }
-        self.go_on(fx);
+        self.emit_committed(fx);
     }
 
-    /// Carries out what need not wait any longer.
-    fn go_on(&mut self, fx: &mut impl Effects<Self>) {
-        let Some(leading) = &mut self.leading else {
+    /// Releases the deferred effects whose preceding changes have committed.
+    fn emit_committed(&mut self, fx: &mut impl Effects<Self>) {
+        let Some(leader_state) = &mut self.leader_state else {
             return;
         };
-        let committed = self.agreed.changes;
-        while leading.held.front().is_some_and(|held| held.0 <= committed)
-            && let Some((_, effect)) = leading.held.pop_front()
+        let committed = self.committed.changes;
+        while leader_state
+            .deferred
+            .front()
+            .is_some_and(|deferred| deferred.0 <= committed)
+            && let Some((_, effect)) = leader_state.deferred.pop_front()
         {
             match effect {
                 Effect::Request(sent) => fx.request(Either::Right(sent.map(Either::Left))),
-                Effect::Indicate(said) => fx.indicate(said),
-                _ => unreachable!("nothing else is held"),
+                Effect::Indicate(indication) => fx.indicate(indication),
+                _ => unreachable!("only requests and indications are deferred"),
             }
         }
     }
 }
 
-/// Consumers count terms in fewer bits.
+/// Converts a term to the 32-bit epoch that clients use, saturating at `u32::MAX`.
 fn epoch(term: u64) -> u32 {
     u32::try_from(term).unwrap_or(u32::MAX)
 }

@@ -1,73 +1,79 @@
-//! How long a record stays in the log: until it is old, until there are too many, until a later one of the same key takes its place.
+//! Time-based retention, size-based retention and log compaction.
 //!
-//! Source: `retention.ms`, `retention.bytes` and `cleanup.policy=compact` of Kafka, without segments: a record goes as soon as it may. What
-//! the group has not read is compacted later, so that it misses no change; but it is deleted in time, unless the settings say otherwise.
+//! Source: Kafka's `retention.ms`, `retention.bytes` and `cleanup.policy=compact`. There are no segments, so a record
+//! is removed as soon as it is eligible. Compaction skips records that some group has not consumed, so that no group
+//! misses an update. Retention deletes such records unless `keep_unconsumed` is set.
 
 use alloc::vec::Vec;
 
 use sim_core::kernel::prelude::*;
 
 use super::broker::Broker;
-use super::store::{Change, Record};
-use crate::messaging::{End, Position, Progress};
+use super::store::{LogChange, LogRecord};
+use crate::messaging::{MessageEvent, PartitionOffset, RemovalReason};
 
-/// How long records stay.
+/// The retention and compaction settings of a log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Retention {
-    /// So long, on the wall clock of the broker; `None`: for ever.
-    pub time: Option<Span>,
-    /// As long as its partition has no more bytes than this; `None`: for ever.
-    pub bytes: Option<u64>,
-    /// What the group has not read stays longer.
-    pub keeps_unread: bool,
-    /// As long as no later record has the same key.
-    pub compacts: bool,
+    /// Maximum age of a record, on the broker's wall clock. `None` means unlimited.
+    pub max_age: Option<SimDuration>,
+    /// Maximum size of a partition, in bytes. `None` means unlimited.
+    pub max_bytes: Option<u64>,
+    /// Whether to keep records beyond these limits until every group has consumed them.
+    pub keep_unconsumed: bool,
+    /// Whether to remove a record once a later record has the same key.
+    pub compact: bool,
 }
 
 impl Retention {
     pub(super) const fn is_limited(&self) -> bool {
-        self.time.is_some() || self.bytes.is_some() || self.compacts
+        self.max_age.is_some() || self.max_bytes.is_some() || self.compact
     }
 }
 
 impl<Q: AtLeast<FairLoss>> Broker<Q> {
     /// Lets go what need not stay.
-    pub(super) fn clean(&mut self, fx: &mut impl Effects<Self>) {
+    pub(super) fn apply_retention(&mut self, fx: &mut impl Effects<Self>) {
         let retention = self.settings.retention.clone();
         if !retention.is_limited() {
             return;
         }
-        let came_before = retention.time.map(|time| {
+        let cutoff = retention.max_age.map(|time| {
             let time = i64::try_from(time.as_nanos()).unwrap_or(i64::MAX);
             LocalTime::from_nanos(fx.now().as_nanos().saturating_sub(time))
         });
-        let mut gone: Vec<(Record, End)> = Vec::new();
+        let mut removed: Vec<(LogRecord, RemovalReason)> = Vec::new();
         let mut changes = Vec::new();
         for (number, partition) in self.store.partitions() {
-            let at = |offset| Position {
+            let at = |offset| PartitionOffset {
                 partition: number,
                 offset,
             };
-            let committed = self.store.read_by_all(self.settings.groups, number);
-            let mut upto = partition.outdated(came_before, retention.bytes);
-            if retention.keeps_unread {
-                upto = upto.min(committed);
+            let committed = self.store.min_committed(self.settings.groups, number);
+            let mut delete_before = partition.retention_offset(cutoff, retention.max_bytes);
+            if retention.keep_unconsumed {
+                delete_before = delete_before.min(committed);
             }
-            let deleted = partition.read(0, upto);
-            let before = gone.len();
-            gone.extend(deleted.map(|(_, record)| (record.clone(), End::Deleted)));
-            if gone.len() > before {
-                changes.push(Change::Deleted(at(upto)));
-            } else if retention.compacts && partition.is_worth_compacting(committed) {
-                let replaced = partition.replaced(committed);
-                gone.extend(replaced.map(|(_, record)| (record.clone(), End::Replaced)));
-                changes.push(Change::Compacted(at(committed)));
+            let deleted = partition.read(0, delete_before);
+            let before = removed.len();
+            removed.extend(deleted.map(|(_, record)| (record.clone(), RemovalReason::Deleted)));
+            if removed.len() > before {
+                changes.push(LogChange::Deleted(at(delete_before)));
+            } else if retention.compact && partition.needs_compaction(committed) {
+                let replaced = partition.superseded(committed);
+                removed
+                    .extend(replaced.map(|(_, record)| (record.clone(), RemovalReason::Replaced)));
+                changes.push(LogChange::Compacted(at(committed)));
             }
         }
         // It says so first: after a crash it may say it again, but never forgets to.
-        for (Record { id, .. }, why) in gone {
+        for (LogRecord { id, .. }, reason) in removed {
             let failures = 0;
-            fx.indicate(Progress::Ended { id, why, failures });
+            fx.indicate(MessageEvent::Ended {
+                id,
+                reason,
+                failures,
+            });
         }
         self.write(changes, fx);
     }

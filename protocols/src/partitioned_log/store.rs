@@ -1,4 +1,4 @@
-//! The log itself, in memory and on the disk of the broker.
+//! The contents of a partitioned log, in memory and on the broker's disk.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -8,287 +8,304 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 
-use super::group::Groups;
-use super::offsets::Offsets;
+use super::counts::{KeyCount, KeyCounts};
+use super::group::ConsumerGroups;
+use super::offsets::CommittedOffsets;
 use super::partition::Partition;
-use super::tally::{Count, Tally};
-use crate::messaging::{Body, MessageId, Position, Producing, Replay};
-use crate::seen::Seen;
+use crate::messaging::{MessageBody, MessageId, PartitionOffset, ProducerId, Replay};
+use crate::seen::SeenSet;
 
-/// A record of the log.
+/// A record in the log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Record {
-    /// The name of the message.
+pub struct LogRecord {
+    /// Message ID.
     pub id: MessageId,
-    /// What it is about.
+    /// Record key.
     pub key: Text,
-    /// Its version, from 1: an old release of a consumer may not know a new one.
+    /// Schema version, starting at 1. An old consumer release may not understand a newer version.
     pub version: u32,
-    /// What it takes besides.
-    pub body: Body,
+    /// Payload, which is modeled only by its size.
+    pub body: MessageBody,
 }
 
-/// All partitions.
+/// The partitions, committed offsets and processing results of a log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Store {
-    /// Those that have had a record.
+pub struct LogStore {
+    /// Partitions that have received at least one record.
     partitions: BTreeMap<u32, Partition>,
-    /// Up to where groups have read them.
-    offsets: Offsets,
-    accepted: Seen<Producing>,
-    /// What the wall clock said last, if that was written down.
+    /// Committed offsets of the consumer groups.
+    offsets: CommittedOffsets,
+    accepted: SeenSet<ProducerId>,
+    /// Most recently recorded wall-clock time, used as the timestamp of appended records.
     now: LocalTime,
-    /// The results, if they are counts.
-    tally: Tally,
-    /// Records of the last commit of a group in a partition, by offset, saved from retention: a broker that takes over announces their
-    /// results again. They are one batch at most, and no longer count as part of the log.
-    saved: BTreeMap<(u8, u32), Vec<(u64, Record)>>,
+    /// Processing results, if they are per-key counts.
+    counts: KeyCounts,
+    /// Records of the latest commit, with their offsets, by group and partition. They are saved before retention or
+    /// compaction removes them, so that a broker can report their results again after a failover. Each entry holds at
+    /// most one batch and does not count toward the size of the log.
+    saved: BTreeMap<(u8, u32), Vec<(u64, LogRecord)>>,
 }
 
-/// What changes in it.
+/// A change to the store.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Change {
-    /// A record comes in, at the end of this partition.
-    Appended(u32, Record),
-    /// This group has read from this position up to this offset, and what came of it is in the same write if the settings say so.
-    Committed(u8, Position, u64),
-    /// Groups read once more.
+pub enum LogChange {
+    /// A record was appended to this partition.
+    Appended(u32, LogRecord),
+    /// A group committed the range from this position to this offset. With `CommitMode::WithResult`, the same write
+    /// contains the processing results.
+    Committed(u8, PartitionOffset, u64),
+    /// Committed offsets were rewound for a replay.
     Replayed {
-        /// Who asks for it, by the name of the demand.
+        /// ID of the replay request.
         id: MessageId,
-        /// Which, and from which offset of each partition on.
+        /// Groups to rewind, and the offset to rewind each partition to.
         replay: Replay,
     },
-    /// All of these, in one write.
-    Together(Vec<Change>),
-    /// It is so late, on the wall clock of the broker: records that come in from here on have this age.
+    /// Several changes in one atomic write.
+    Together(Vec<LogChange>),
+    /// The broker's wall-clock time, which is the timestamp of subsequently appended records.
     Time(LocalTime),
-    /// Retention is over for all records of a partition before this offset.
-    Deleted(Position),
-    /// Of the records of a partition before this offset only the last of each key stays.
-    Compacted(Position),
-    /// So many records of a key are counted.
-    Counted(Count),
+    /// Retention deleted all records of a partition before this position.
+    Deleted(PartitionOffset),
+    /// Compaction kept only the latest record per key before this position.
+    Compacted(PartitionOffset),
+    /// The record count of a key changed.
+    Counted(KeyCount),
 }
 
-impl fmt::Display for Change {
+impl fmt::Display for LogChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Change::Appended(partition, record) => write!(f, "{} in p{partition}", record.id),
-            Change::Committed(0, from, upto) => write!(f, "{from} to {upto} committed"),
-            Change::Committed(group, from, upto) => {
-                write!(f, "{from} to {upto} committed by group {group}")
+            LogChange::Appended(partition, record) => write!(f, "{} in p{partition}", record.id),
+            LogChange::Committed(0, from, end) => write!(f, "{from} to {end} committed"),
+            LogChange::Committed(group, from, end) => {
+                write!(f, "{from} to {end} committed by group {group}")
             }
-            Change::Replayed { replay, .. } => write!(f, "replayed {replay}"),
-            Change::Together(changes) => {
-                for (place, change) in changes.iter().enumerate() {
-                    let comma = if place == 0 { "" } else { ", " };
+            LogChange::Replayed { replay, .. } => write!(f, "replayed {replay}"),
+            LogChange::Together(changes) => {
+                for (index, change) in changes.iter().enumerate() {
+                    let comma = if index == 0 { "" } else { ", " };
                     write!(f, "{comma}{change}")?;
                 }
                 Ok(())
             }
-            Change::Time(now) => {
-                write!(f, "at {}", Span::from_nanos(now.as_nanos().unsigned_abs()))
+            LogChange::Time(now) => {
+                write!(
+                    f,
+                    "at {}",
+                    SimDuration::from_nanos(now.as_nanos().unsigned_abs())
+                )
             }
-            Change::Deleted(upto) => write!(f, "deleted up to {upto}"),
-            Change::Compacted(upto) => write!(f, "compacted up to {upto}"),
-            Change::Counted(count) => count.fmt(f),
+            LogChange::Deleted(end) => write!(f, "deleted up to {end}"),
+            LogChange::Compacted(end) => write!(f, "compacted up to {end}"),
+            LogChange::Counted(count) => count.fmt(f),
         }
     }
 }
 
-impl Change {
-    /// Does it say up to where a group has read?
+impl LogChange {
+    /// Returns `true` if this change contains an offset commit.
     #[must_use]
-    pub fn is_offset(&self) -> bool {
+    pub fn is_offset_commit(&self) -> bool {
         match self {
-            Change::Committed(..) => true,
-            Change::Together(changes) => changes.iter().any(Change::is_offset),
+            LogChange::Committed(..) => true,
+            LogChange::Together(changes) => changes.iter().any(LogChange::is_offset_commit),
             _ => false,
         }
     }
 }
 
-impl Store {
-    /// Has it ever taken this message? Producers send again what was not confirmed.
+impl LogStore {
+    /// Returns `true` if this message was ever accepted. The broker uses this to detect retransmissions.
     #[must_use]
-    pub fn knows(&self, id: MessageId) -> bool {
-        self.accepted.contains_from(id.producer, id.number)
+    pub fn has_accepted(&self, id: MessageId) -> bool {
+        self.accepted.contains_from(id.producer, id.seq)
     }
 
-    /// The partitions that have had a record, with their numbers.
+    /// Returns the partitions that have ever received a record, with their numbers.
     pub fn partitions(&self) -> impl Iterator<Item = (u32, &Partition)> {
         let partitions = self.partitions.iter();
         partitions.map(|(number, partition)| (*number, partition))
     }
 
-    /// One of them.
+    /// Returns a partition, or `None` if it has never received a record.
     #[must_use]
     pub fn partition(&self, number: u32) -> Option<&Partition> {
         self.partitions.get(&number)
     }
 
-    /// A group has read what is there before this offset of a partition.
+    /// Returns a group's committed offset in a partition, or the log start offset if that is greater or the group has
+    /// no commit.
     #[must_use]
     pub fn committed(&self, group: u8, partition: u32) -> u64 {
-        let start = self.partition(partition).map_or(0, Partition::start);
+        let start = self.partition(partition).map_or(0, Partition::start_offset);
         let committed = self.offsets.committed(group, partition);
         committed.unwrap_or(0).max(start)
     }
 
-    /// Where a group reads on in this partition; `None` if it has no offset there, or what is behind that offset is deleted.
+    /// Returns the offset at which a group resumes in a partition. Returns `None` if the group has no committed offset
+    /// there or if the offset is below the log start offset.
     #[must_use]
-    pub fn offset(&self, group: u8, partition: u32) -> Option<u64> {
-        let start = self.partition(partition).map_or(0, Partition::start);
+    pub fn resume_offset(&self, group: u8, partition: u32) -> Option<u64> {
+        let start = self.partition(partition).map_or(0, Partition::start_offset);
         let committed = self.offsets.committed(group, partition);
         committed.filter(|offset| *offset >= start)
     }
 
-    /// Where a group begins in this partition that has no offset, if the log was replayed to it: with the first record from there on that
-    /// is not deleted.
+    /// Returns the offset at which a replay makes a group start if it has no committed offset. The result is at least
+    /// the log start offset.
     #[must_use]
-    pub fn replayed(&self, group: u8, partition: u32) -> Option<u64> {
-        let start = self.partition(partition).map_or(0, Partition::start);
-        let replayed = self.offsets.replayed(group, partition);
+    pub fn replay_start(&self, group: u8, partition: u32) -> Option<u64> {
+        let start = self.partition(partition).map_or(0, Partition::start_offset);
+        let replayed = self.offsets.replay_start(group, partition);
         replayed.map(|offset| offset.max(start))
     }
 
-    /// All these groups have read what is before this offset of a partition.
+    /// Returns the lowest committed offset of all groups in a partition.
     #[must_use]
-    pub fn read_by_all(&self, groups: Groups, partition: u32) -> u64 {
+    pub fn min_committed(&self, groups: ConsumerGroups, partition: u32) -> u64 {
         let committed = groups
             .numbers()
             .map(|group| self.committed(group, partition));
         committed.min().unwrap_or(0)
     }
 
-    /// The records from this position up to this offset that are there, and where each stands.
-    pub fn read(&self, from: Position, upto: u64) -> impl Iterator<Item = (Position, &Record)> {
+    /// Returns the retained records from position `from` up to offset `end` (exclusive), with their positions.
+    pub fn read(
+        &self,
+        from: PartitionOffset,
+        end: u64,
+    ) -> impl Iterator<Item = (PartitionOffset, &LogRecord)> {
         let known = self.partition(from.partition).into_iter();
         known.flat_map(move |partition| {
-            let records = partition.read(from.offset, upto);
-            records.map(move |(offset, record)| (Position { offset, ..from }, record))
+            let records = partition.read(from.offset, end);
+            records.map(move |(offset, record)| (PartitionOffset { offset, ..from }, record))
         })
     }
 
-    /// The records whose results were written last, for each group and of each partition.
-    pub fn last_results<'s>(&'s self) -> impl Iterator<Item = (u8, Position, &'s Record)> {
+    /// Returns the records of the latest commit of each group in each partition.
+    pub fn last_results<'s>(
+        &'s self,
+    ) -> impl Iterator<Item = (u8, PartitionOffset, &'s LogRecord)> {
         let saved = self
             .saved
             .iter()
             .flat_map(|(&(group, partition), records)| {
-                let result = move |(offset, record): &'s (u64, Record)| {
+                let result = move |(offset, record): &'s (u64, LogRecord)| {
                     let offset = *offset;
-                    (group, Position { partition, offset }, record)
+                    (group, PartitionOffset { partition, offset }, record)
                 };
                 records.iter().map(result)
             });
-        let retained = self.offsets.last();
+        let retained = self.offsets.last_commits();
         let retained =
             retained.filter(|(group, from, _)| !self.saved.contains_key(&(*group, from.partition)));
-        saved.chain(retained.flat_map(|(group, from, upto)| {
-            self.read(from, upto)
+        saved.chain(retained.flat_map(|(group, from, end)| {
+            self.read(from, end)
                 .map(move |(at, record)| (group, at, record))
         }))
     }
 
-    /// Saves the records of the last commits, before some that lie before this position go.
-    fn save_last_results(&mut self, gone: Position) {
-        for (group, from, upto) in self.offsets.last() {
+    /// Saves the records of each group's latest commit if removing records before `removed_before` could affect them.
+    fn save_last_results(&mut self, removed_before: PartitionOffset) {
+        for (group, from, end) in self.offsets.last_commits() {
             let key = (group, from.partition);
-            if from.partition == gone.partition
-                && from.offset < gone.offset
+            if from.partition == removed_before.partition
+                && from.offset < removed_before.offset
                 && !self.saved.contains_key(&key)
             {
                 let records = self
-                    .read(from, upto)
+                    .read(from, end)
                     .map(|(at, record)| (at.offset, record.clone()));
                 self.saved.insert(key, records.collect());
             }
         }
     }
 
-    /// What the group has counted, if its results are written here.
+    /// Returns the per-key counts, which the broker stores if results are committed with the offset.
     #[must_use]
-    pub const fn tally(&self) -> &Tally {
-        &self.tally
+    pub const fn counts(&self) -> &KeyCounts {
+        &self.counts
     }
 
-    /// How many records have come in.
+    /// Returns the number of records ever appended.
     #[must_use]
     pub fn appended(&self) -> u64 {
-        self.partitions.values().map(Partition::end).sum()
+        self.partitions.values().map(Partition::end_offset).sum()
     }
 
-    /// How many bytes its records take.
+    /// Returns the total size of the retained records, in bytes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.partitions.values().map(Partition::bytes).sum()
     }
 
-    /// How many records one of these groups has not read.
+    /// Returns the consumer lag: the number of retained records that at least one group has not consumed.
     #[must_use]
-    pub fn lag(&self, groups: Groups) -> u64 {
+    pub fn lag(&self, groups: ConsumerGroups) -> u64 {
         let partitions = self.partitions.keys();
-        partitions.map(|it| self.lag_of(groups, *it)).sum()
+        partitions.map(|it| self.partition_lag(groups, *it)).sum()
     }
 
-    /// The same of one partition.
+    /// Returns the consumer lag in one partition.
     #[must_use]
-    pub fn lag_of(&self, groups: Groups, partition: u32) -> u64 {
-        let read = self.read_by_all(groups, partition);
+    pub fn partition_lag(&self, groups: ConsumerGroups, partition: u32) -> u64 {
+        let read = self.min_committed(groups, partition);
         let partition = self.partition(partition);
         partition.map_or(0, |partition| partition.count_from(read))
     }
 }
 
-impl Disk for Store {
-    type Write = Change;
+impl Disk for LogStore {
+    type Write = LogChange;
 
-    fn apply(&mut self, change: Change) {
+    fn apply(&mut self, change: LogChange) {
         match change {
-            Change::Appended(partition, record) => {
+            LogChange::Appended(partition, record) => {
                 let id = record.id;
-                self.accepted.insert_from(id.producer, id.number);
+                self.accepted.insert_from(id.producer, id.seq);
                 let partition = self.partitions.entry(partition).or_default();
                 partition.append(record, self.now);
             }
-            Change::Committed(group, from, upto) => {
+            LogChange::Committed(group, from, end) => {
                 self.saved.remove(&(group, from.partition));
-                self.offsets.commit(group, from, upto);
+                self.offsets.commit(group, from, end);
             }
-            Change::Replayed { id, replay } => {
-                self.accepted.insert_from(id.producer, id.number);
-                let there = |(number, partition): (&u32, &Partition)| {
-                    (*number, [partition.start(), partition.end()])
+            LogChange::Replayed { id, replay } => {
+                self.accepted.insert_from(id.producer, id.seq);
+                let bounds = |(number, partition): (&u32, &Partition)| {
+                    (*number, [partition.start_offset(), partition.end_offset()])
                 };
-                let there = self.partitions.iter().map(there).collect();
-                self.offsets.rewind(replay, &there);
-                // Deleted records are not replayed, so their results must still be announced after a failover.
+                let bounds = self.partitions.iter().map(bounds).collect();
+                self.offsets.rewind(replay, &bounds);
+                // Deleted records are not replayed, so their results must still be reported after a failover.
                 for ((group, partition), records) in &mut self.saved {
-                    let start = self.partitions.get(partition).map_or(0, Partition::start);
-                    records.retain(|(offset, _)| !replay.is_for(*group) || *offset < start);
+                    let start = self
+                        .partitions
+                        .get(partition)
+                        .map_or(0, Partition::start_offset);
+                    records.retain(|(offset, _)| !replay.applies_to(*group) || *offset < start);
                 }
             }
-            Change::Together(changes) => {
+            LogChange::Together(changes) => {
                 for change in changes {
                     self.apply(change);
                 }
             }
-            Change::Time(now) => self.now = now,
-            Change::Deleted(upto) => {
-                self.save_last_results(upto);
-                if let Some(partition) = self.partitions.get_mut(&upto.partition) {
-                    partition.delete(upto.offset);
+            LogChange::Time(now) => self.now = now,
+            LogChange::Deleted(end) => {
+                self.save_last_results(end);
+                if let Some(partition) = self.partitions.get_mut(&end.partition) {
+                    partition.delete(end.offset);
                 }
             }
-            Change::Compacted(upto) => {
-                self.save_last_results(upto);
-                if let Some(partition) = self.partitions.get_mut(&upto.partition) {
-                    partition.compact(upto.offset);
+            LogChange::Compacted(end) => {
+                self.save_last_results(end);
+                if let Some(partition) = self.partitions.get_mut(&end.partition) {
+                    partition.compact(end.offset);
                 }
             }
-            Change::Counted(count) => self.tally.apply(count),
+            LogChange::Counted(count) => self.counts.apply(count),
         }
     }
 }

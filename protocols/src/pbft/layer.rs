@@ -1,4 +1,4 @@
-//! A replica: its state, and who handles which event.
+//! The state of a PBFT replica and its event dispatch.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -7,92 +7,99 @@ use serde::Serialize;
 use sim_core::kernel::prelude::*;
 
 use super::message::{
-    Certificate, Checkpoint, Item, Message, Patience, Proposal, SignedChange, StableCheckpoint,
+    Checkpoint, Message, OrderedRequest, PreparedCertificate, Proposal, SignedViewChange,
+    StableCheckpoint, ViewChangeTimer,
 };
-use crate::multicast::{Quorums, Signed};
-use crate::replicated_log::{Demand, Notice, ReplicatedLog};
-use crate::signature::{Signature, Signatures};
+use crate::multicast::{EchoSignature, Quorums};
+use crate::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
+use crate::signature::{Signature, SignatureKeys};
 
-/// The settings of PBFT, the same at all replicas.
+/// PBFT settings. All replicas must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Settings {
-    /// How many traitors it bears, and how many replicas are a quorum.
+    /// Number of Byzantine replicas to tolerate (f), and the quorum size.
     pub quorums: Quorums,
-    /// If a command is not carried out in this time, everybody is told of it, and after the same time once more another primary takes
-    /// over. Each time in a row that takes twice as long.
-    pub timeout: Span,
-    /// After how many commands there is a checkpoint.
-    pub checkpoint_every: u64,
-    /// A mistake to be made.
+    /// Request timeout. After one timeout, a replica broadcasts its pending requests. After a second one, it starts a
+    /// view change. The timeout doubles with each consecutive view change.
+    pub timeout: SimDuration,
+    /// Checkpoint interval, in sequence numbers.
+    pub checkpoint_interval: u64,
+    /// Deliberate bug to enable, if any.
     pub bug: Option<Bug>,
 }
 
-/// A mistake. Its name says what a replica does.
+/// A deliberate bug, named after the faulty behavior.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Bug {
-    /// It takes nothing with it into a new view, whatever it has prepared.
+    /// A replica omits its prepared certificates from `ViewChange` messages.
     ForgetsPrepared,
 }
 
-/// A replica that keeps a log of commands `C`.
+/// A PBFT replica that orders commands `C`.
 ///
-/// It marks `view_change` when it wants another primary, `view_begun`, `checkpoint_stable`, `signature_refused`, `demand_not_supported`
-/// for what this log has no use for, and `pbft_message_refused` for what nobody can have meant.
+/// Marks:
+/// * `view_change`: the replica started a view change.
+/// * `view_begun`: the replica entered a new view.
+/// * `checkpoint_stable`: a checkpoint became stable.
+/// * `signature_refused`: a signature or certificate failed verification.
+/// * `demand_not_supported`: the layer above made a request other than `Append`.
+/// * `pbft_message_refused`: the replica dropped an invalid message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Pbft<C> {
     pub(super) settings: Settings,
-    pub(super) signatures: Signatures,
-    pub(super) stage: Stage,
+    pub(super) signatures: SignatureKeys,
+    pub(super) status: Status,
     pub(super) view: u64,
-    /// What earlier views have left to this one: the new primary has to propose it again.
-    pub(super) left: BTreeMap<u64, Item<C>>,
-    /// The log after the last stable checkpoint.
+    /// Requests from earlier views that the new primary must propose again, by sequence number (O in §4.4).
+    pub(super) reproposals: BTreeMap<u64, OrderedRequest<C>>,
+    /// The message log after the last stable checkpoint, by sequence number.
     pub(super) slots: BTreeMap<u64, Slot<C>>,
-    /// As the primary: up to here there are proposals.
-    pub(super) proposed: u64,
-    /// Up to here all is carried out.
-    pub(super) executed: u64,
-    /// What was carried out since the last checkpoint.
-    pub(super) since: Vec<Item<C>>,
-    pub(super) stable: Option<StableCheckpoint<C>>,
-    /// What others have signed, and it itself, by place and replica.
+    /// The last sequence number that this replica assigned as primary.
+    pub(super) last_assigned: u64,
+    /// Sequence number of the last executed request.
+    pub(super) last_executed: u64,
+    /// Requests executed since the last checkpoint.
+    pub(super) executed_since_checkpoint: Vec<OrderedRequest<C>>,
+    pub(super) stable_checkpoint: Option<StableCheckpoint<C>>,
+    /// Signed checkpoints, including this replica's own, by sequence number and signer.
     pub(super) checkpoints: BTreeMap<u64, BTreeMap<NodeId, (Checkpoint<C>, Signature)>>,
-    /// Who wants to be in which view: the last word of each.
-    pub(super) changes: BTreeMap<NodeId, SignedChange<C>>,
-    /// Proposals of views that have not begun here.
-    pub(super) early: BTreeMap<(u64, u64), (Proposal<C>, Signature)>,
-    /// What it knows that somebody wants, and is not carried out.
-    pub(super) wanted: Vec<C>,
-    /// Nothing has been carried out since it told all others what is wanted.
-    pub(super) has_told: bool,
-    /// How many views in a row have not helped.
-    pub(super) changed: u32,
+    /// The latest `ViewChange` from each replica.
+    pub(super) view_changes: BTreeMap<NodeId, SignedViewChange<C>>,
+    /// Buffered `PrePrepare` messages for views that this replica has not entered yet, by view and sequence number.
+    pub(super) buffered_pre_prepares: BTreeMap<(u64, u64), (Proposal<C>, Signature)>,
+    /// Commands that this replica has received but not executed.
+    pub(super) pending_requests: Vec<C>,
+    /// Whether the replica has broadcast its pending requests since it last executed a request or entered a view.
+    pub(super) has_broadcast_pending: bool,
+    /// Number of view changes since a request was last executed.
+    pub(super) consecutive_view_changes: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Stage {
+pub(super) enum Status {
     Normal,
-    /// It waits for the primary of its view to begin.
-    Changing,
-    /// It has been down, and has forgotten what it signed.
-    Gone,
+    /// The replica has sent `ViewChange` and waits for `NewView`.
+    ViewChanging,
+    /// The replica has restarted. It no longer participates, because it has lost the record of the messages that it
+    /// signed.
+    Crashed,
 }
 
-/// A place of the log.
+/// The message log for one sequence number.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Slot<C> {
-    /// What it has signed last.
+    /// The latest proposal that this replica accepted and signed.
     pub(super) accepted: Option<Proposal<C>>,
-    /// What each replica has signed last.
+    /// The latest `PrePrepare` or `Prepare` from each replica.
     pub(super) prepares: BTreeMap<NodeId, (Proposal<C>, Signature)>,
-    /// What was prepared last.
-    pub(super) certificate: Option<Certificate<C>>,
-    /// What each replica knows to be prepared.
+    /// The prepared certificate from the highest view.
+    pub(super) certificate: Option<PreparedCertificate<C>>,
+    /// The latest `Commit` from each replica.
     pub(super) commits: BTreeMap<NodeId, Proposal<C>>,
-    pub(super) decided: Option<Item<C>>,
+    pub(super) committed: Option<OrderedRequest<C>>,
 }
 
-// Derived, it would ask for a default of the commands.
+// A derived impl would require `C: Default`.
 impl<C> Default for Slot<C> {
     fn default() -> Self {
         Slot {
@@ -100,64 +107,64 @@ impl<C> Default for Slot<C> {
             prepares: BTreeMap::new(),
             certificate: None,
             commits: BTreeMap::new(),
-            decided: None,
+            committed: None,
         }
     }
 }
 
 impl<C> Pbft<C> {
-    /// A replica that has heard of nothing, with the keys to sign and to check.
+    /// Creates a replica in view 0. `signatures` holds the keys for signing and verification.
     #[must_use]
-    pub const fn new(settings: Settings, signatures: Signatures) -> Self {
+    pub const fn new(settings: Settings, signatures: SignatureKeys) -> Self {
         Pbft {
             settings,
             signatures,
-            stage: Stage::Normal,
+            status: Status::Normal,
             view: 0,
-            left: BTreeMap::new(),
+            reproposals: BTreeMap::new(),
             slots: BTreeMap::new(),
-            proposed: 0,
-            executed: 0,
-            since: Vec::new(),
-            stable: None,
+            last_assigned: 0,
+            last_executed: 0,
+            executed_since_checkpoint: Vec::new(),
+            stable_checkpoint: None,
             checkpoints: BTreeMap::new(),
-            changes: BTreeMap::new(),
-            early: BTreeMap::new(),
-            wanted: Vec::new(),
-            has_told: false,
-            changed: 0,
+            view_changes: BTreeMap::new(),
+            buffered_pre_prepares: BTreeMap::new(),
+            pending_requests: Vec::new(),
+            has_broadcast_pending: false,
+            consecutive_view_changes: 0,
         }
     }
 }
 
 impl<C: Payload> Protocol for Pbft<C> {
     type Offers = ReplicatedLog<C>;
-    type Needs = Link<Message<C>, Authentic>;
-    type Timer = Patience;
+    type Needs = Link<Message<C>, Authenticated>;
+    type Timer = ViewChangeTimer;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(boot) if boot.is_recovery() => self.stage = Stage::Gone,
-            Event::Boot(_) => self.say_who_leads(fx),
-            _ if self.stage == Stage::Gone => (),
-            Event::Request(Demand::Append(command)) => {
-                self.want(command.clone(), fx);
+            Event::Boot(boot) if boot.is_recovery() => self.status = Status::Crashed,
+            Event::Boot(_) => self.indicate_primary(fx),
+            _ if self.status == Status::Crashed => (),
+            Event::Request(LogRequest::Append(command)) => {
+                self.add_pending_request(command.clone(), fx);
                 // The other replicas may have moved on without this one, so its timeouts would not make
                 // them order the command. A client that suspects the primary broadcasts (§4.1).
-                if self.has_told {
+                if self.has_broadcast_pending {
                     fx.send(Group::Others, Message::Request(command.clone()));
                 }
-                self.pass_on(command, fx);
+                self.forward_to_primary(command, fx);
             }
             Event::Request(_) => fx.mark("demand_not_supported"),
             Event::Indication(Arrival { from, msg }) => {
-                if !msg.is_possible() || from.0 >= fx.nodes() {
+                if !msg.is_valid() || from.0 >= fx.nodes() {
                     return fx.mark("pbft_message_refused");
                 }
                 self.on_message(from, msg, fx);
             }
-            Event::Timer(Patience) => self.on_silence(fx),
+            Event::Timer(ViewChangeTimer) => self.on_timeout(fx),
         }
     }
 }
@@ -166,10 +173,10 @@ impl<C: Payload> Pbft<C> {
     fn on_message(&mut self, from: NodeId, msg: Message<C>, fx: &mut impl Effects<Self>) {
         match msg {
             Message::Request(command) => {
-                if !self.has_done(&command) {
-                    self.want(command.clone(), fx);
-                    if self.leads(fx) {
-                        self.order(command, fx);
+                if !self.was_executed(&command) {
+                    self.add_pending_request(command.clone(), fx);
+                    if self.is_primary(fx) {
+                        self.order_request(command, fx);
                     }
                 }
             }
@@ -188,89 +195,89 @@ impl<C: Payload> Pbft<C> {
         }
     }
 
-    /// Remembers that somebody wants this.
-    fn want(&mut self, command: C, fx: &mut impl Effects<Self>) {
-        if self.wanted.is_empty() {
-            fx.arm(Patience, self.patience());
+    /// Adds a command to the pending requests, and starts the timer if none was pending.
+    fn add_pending_request(&mut self, command: C, fx: &mut impl Effects<Self>) {
+        if self.pending_requests.is_empty() {
+            fx.arm(ViewChangeTimer, self.current_timeout());
         }
-        if !self.wanted.contains(&command) {
-            self.wanted.push(command);
+        if !self.pending_requests.contains(&command) {
+            self.pending_requests.push(command);
         }
     }
 
-    /// Gives a command to the primary.
-    pub(super) fn pass_on(&mut self, command: C, fx: &mut impl Effects<Self>) {
-        if self.leads(fx) {
-            self.order(command, fx);
-        } else if self.stage == Stage::Normal {
+    /// Forwards a command to the primary, or orders it if this replica is the primary.
+    pub(super) fn forward_to_primary(&mut self, command: C, fx: &mut impl Effects<Self>) {
+        if self.is_primary(fx) {
+            self.order_request(command, fx);
+        } else if self.status == Status::Normal {
             let primary = self.primary(self.view, fx);
             fx.send(primary, Message::Request(command));
         }
     }
 
-    /// What is wanted has not happened.
-    fn on_silence(&mut self, fx: &mut impl Effects<Self>) {
-        if self.wanted.is_empty() {
+    /// Handles a request timeout: first broadcasts the pending requests, and the next time starts a view change.
+    fn on_timeout(&mut self, fx: &mut impl Effects<Self>) {
+        if self.pending_requests.is_empty() {
             return;
         }
-        if !self.has_told {
-            // Nobody changes the view alone: the others have to miss the command, too.
-            self.has_told = true;
-            for command in self.wanted.clone() {
+        if !self.has_broadcast_pending {
+            // A view change needs a quorum, so the other replicas must also time out on these requests.
+            self.has_broadcast_pending = true;
+            for command in self.pending_requests.clone() {
                 fx.send(Group::Others, Message::Request(command));
             }
-        } else if self.stage == Stage::Normal || self.is_awaited(fx) {
-            return self.change_view(self.view + 1, fx);
+        } else if self.status == Status::Normal || self.has_view_change_quorum(fx) {
+            return self.start_view_change(self.view + 1, fx);
         }
-        fx.arm(Patience, self.patience());
+        fx.arm(ViewChangeTimer, self.current_timeout());
     }
 
-    pub(super) fn patience(&self) -> Span {
-        const DOUBLED_MAX: u32 = 6;
-        let times = 1 << self.changed.min(DOUBLED_MAX);
-        self.settings.timeout.saturating_mul(times)
+    pub(super) fn current_timeout(&self) -> SimDuration {
+        const MAX_BACKOFF_EXPONENT: u32 = 6;
+        let multiplier = 1 << self.consecutive_view_changes.min(MAX_BACKOFF_EXPONENT);
+        self.settings.timeout.saturating_mul(multiplier)
     }
 
     pub(super) fn primary(&self, view: u64, fx: &mut impl Effects<Self>) -> NodeId {
-        let place = view % u64::from(fx.nodes());
-        NodeId(u32::try_from(place).unwrap_or(0))
+        let index = view % u64::from(fx.nodes());
+        NodeId(u32::try_from(index).unwrap_or(0))
     }
 
-    pub(super) fn leads(&self, fx: &mut impl Effects<Self>) -> bool {
-        self.stage == Stage::Normal && self.primary(self.view, fx) == fx.me()
+    pub(super) fn is_primary(&self, fx: &mut impl Effects<Self>) -> bool {
+        self.status == Status::Normal && self.primary(self.view, fx) == fx.me()
     }
 
-    pub(super) fn say_who_leads(&self, fx: &mut impl Effects<Self>) {
-        let leader = match self.stage {
-            Stage::Normal => Some(self.primary(self.view, fx)),
-            Stage::Changing | Stage::Gone => None,
+    pub(super) fn indicate_primary(&self, fx: &mut impl Effects<Self>) {
+        let leader = match self.status {
+            Status::Normal => Some(self.primary(self.view, fx)),
+            Status::ViewChanging | Status::Crashed => None,
         };
         let term = self.view;
-        fx.indicate(Notice::Leader { term, leader });
+        fx.indicate(LogIndication::Leader { term, leader });
     }
 
-    /// The last place of the last stable checkpoint.
-    pub(super) fn base(&self) -> u64 {
-        let stable = self.stable.as_ref();
-        stable.map_or(0, |stable| stable.checkpoint.upto)
+    /// Returns the low watermark (h in §4.3): the sequence number of the last stable checkpoint.
+    pub(super) fn low_watermark(&self) -> u64 {
+        let stable = self.stable_checkpoint.as_ref();
+        stable.map_or(0, |stable| stable.checkpoint.sequence_number)
     }
 
     pub(super) fn quorum(&self, fx: &mut impl Effects<Self>) -> usize {
-        self.settings.quorums.echoes(fx.nodes()) as usize
+        self.settings.quorums.echo_quorum(fx.nodes()) as usize
     }
 
-    /// Has a quorum of different replicas signed this?
-    pub(super) fn is_signed<T: Serialize>(
+    /// Returns whether a quorum of distinct replicas has signed `statement`.
+    pub(super) fn is_signed_by_quorum<T: Serialize>(
         &self,
         statement: &T,
-        signed: &[Signed],
+        signed: &[EchoSignature],
         fx: &mut impl Effects<Self>,
     ) -> bool {
         let mut signers = Vec::new();
-        for Signed { by, signature } in signed {
-            let is_new = by.0 < fx.nodes() && !signers.contains(by);
-            if is_new && self.signatures.verify(*by, statement, signature) {
-                signers.push(*by);
+        for EchoSignature { signer, signature } in signed {
+            let is_new = signer.0 < fx.nodes() && !signers.contains(signer);
+            if is_new && self.signatures.verify(*signer, statement, signature) {
+                signers.push(*signer);
             }
         }
         signers.len() >= self.quorum(fx)

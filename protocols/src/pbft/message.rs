@@ -1,4 +1,4 @@
-//! What travels between replicas, and what is signed.
+//! PBFT messages, and the signed statements and certificates that they contain.
 
 use core::fmt;
 
@@ -6,126 +6,135 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::multicast::Signed;
+use crate::multicast::EchoSignature;
 use crate::signature::Signature;
 
-/// What has a place in the log.
+/// The request that is assigned to a sequence number.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Item<C> {
-    /// Nothing: a new primary fills gaps with it.
+pub enum OrderedRequest<C> {
+    /// The null request, which a new primary uses to fill gaps in the log (§4.4).
     Nothing,
-    /// A command.
+    /// A client command.
     Command(C),
 }
 
-impl<C: fmt::Display> fmt::Display for Item<C> {
+impl<C: fmt::Display> fmt::Display for OrderedRequest<C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Item::Nothing => f.write_str("nothing"),
-            Item::Command(command) => command.fmt(f),
+            OrderedRequest::Nothing => f.write_str("nothing"),
+            OrderedRequest::Command(command) => command.fmt(f),
         }
     }
 }
 
-/// What a primary wants to have at a place of the log. A replica signs one for each view and place.
+/// The primary's assignment of a request to a sequence number in a view: (v, n, m) in the paper.
+///
+/// A replica signs at most one proposal per view and sequence number.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Proposal<C> {
-    /// The view: its number tells who is the primary.
+    /// The view number (v), which determines the primary.
     pub view: u64,
-    /// The place, from 1.
-    pub place: u64,
-    /// What is to be there.
-    pub item: Item<C>,
+    /// The sequence number (n), starting at 1.
+    pub sequence_number: u64,
+    /// The request (m).
+    pub request: OrderedRequest<C>,
 }
 
 impl<C: fmt::Display> fmt::Display for Proposal<C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "view {}, {}: {}", self.view, self.place, self.item)
+        write!(
+            f,
+            "view {}, {}: {}",
+            self.view, self.sequence_number, self.request
+        )
     }
 }
 
-/// A proposal that a quorum has signed: no other can be prepared in its view at its place.
+/// A prepared certificate: a proposal that a quorum has signed. No other request can be prepared for the same view and
+/// sequence number.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Certificate<C> {
-    /// The proposal.
+pub struct PreparedCertificate<C> {
+    /// The prepared proposal.
     pub proposal: Proposal<C>,
-    /// Who has signed it.
-    pub signed: Vec<Signed>,
+    /// The signatures from the `PrePrepare` and the matching `Prepare` messages.
+    pub signatures: Vec<EchoSignature>,
 }
 
-/// What a replica has carried out since its last checkpoint.
+/// A checkpoint. Instead of a state digest, it contains the requests executed since the previous checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Checkpoint<C> {
-    /// The last place of the log that is in it.
-    pub upto: u64,
-    /// What is there, and at the places before.
-    pub items: Vec<Item<C>>,
+    /// Sequence number of the last request in the checkpoint.
+    pub sequence_number: u64,
+    /// The requests since the previous checkpoint, in order.
+    pub requests: Vec<OrderedRequest<C>>,
 }
 
-/// A checkpoint that a quorum has signed: nobody needs the log before it.
+/// A checkpoint that a quorum has signed. Replicas can discard the log up to its sequence number.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct StableCheckpoint<C> {
-    /// The checkpoint.
+    /// The signed checkpoint.
     pub checkpoint: Checkpoint<C>,
-    /// Who has signed it.
-    pub signed: Vec<Signed>,
+    /// The signatures that prove the checkpoint correct.
+    pub proof: Vec<EchoSignature>,
 }
 
-/// What a replica takes with it into a new view.
+/// The contents of a `ViewChange` message (§4.4).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Change<C> {
-    /// The new view.
+pub struct ViewChange<C> {
+    /// The view that the replica is moving to.
     pub view: u64,
-    /// Its last stable checkpoint, if there is one.
-    pub stable: Option<StableCheckpoint<C>>,
-    /// What was prepared after that.
-    pub prepared: Vec<Certificate<C>>,
+    /// The replica's last stable checkpoint with its proof (n and C in the paper), if it has one.
+    pub stable_checkpoint: Option<StableCheckpoint<C>>,
+    /// Certificates for the requests prepared after that checkpoint (P in the paper).
+    pub prepared: Vec<PreparedCertificate<C>>,
 }
 
-/// The same with the name and the signature of the replica.
+/// A view change, signed by the replica that sent it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct SignedChange<C> {
-    /// What it takes with it.
-    pub change: Change<C>,
-    /// Its signature.
-    pub signed: Signed,
+pub struct SignedViewChange<C> {
+    /// The contents that the signature covers.
+    pub view_change: ViewChange<C>,
+    /// The replica's id and signature.
+    pub signed: EchoSignature,
 }
 
-/// What replicas say to each other.
+/// A message between PBFT replicas.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message<C> {
-    /// Somebody wants this command.
+    /// REQUEST: a client command, sent to the primary or broadcast after a timeout (§4.1).
     Request(C),
-    /// From the primary: let this be there.
+    /// PRE-PREPARE: the primary assigns a sequence number to a request (§4.2).
     PrePrepare(Proposal<C>, Signature),
-    /// I have agreed to nothing else.
+    /// PREPARE: a backup has accepted the `PrePrepare`, and will accept no conflicting one (§4.2).
     Prepare(Proposal<C>, Signature),
-    /// A quorum has agreed.
+    /// COMMIT: the sender has a prepared certificate for the proposal (§4.2).
     Commit(Proposal<C>),
-    /// I have carried this out.
+    /// CHECKPOINT: the sender has executed all requests up to the checkpoint (§4.3).
     Checkpoint(Checkpoint<C>, Signature),
-    /// Let another primary take over.
-    ViewChange(SignedChange<C>),
-    /// From that one: a quorum wants it.
-    NewView(u64, Vec<SignedChange<C>>),
+    /// VIEW-CHANGE: the sender suspects the primary and moves to a new view (§4.4).
+    ViewChange(SignedViewChange<C>),
+    /// NEW-VIEW: the new primary starts its view, with a quorum of `ViewChange` messages as proof (V in §4.4).
+    NewView(u64, Vec<SignedViewChange<C>>),
 }
 
-/// No view and no place is greater: nobody counts so far.
-const GREATEST: u64 = 1 << 62;
+/// Upper bound for views and sequence numbers in a valid message. No real run reaches it.
+const MAX_COUNTER: u64 = 1 << 62;
 
 impl<C> Message<C> {
-    /// Could it make sense to anybody? Nothing else is handled.
+    /// Returns whether the message's view and sequence number are in range. Replicas drop invalid messages.
     #[must_use]
-    pub fn is_possible(&self) -> bool {
-        let is_reached = |number: u64| number <= GREATEST;
+    pub fn is_valid(&self) -> bool {
+        let in_range = |number: u64| number <= MAX_COUNTER;
         match self {
             Message::Request(_) => true,
             Message::PrePrepare(proposal, _)
             | Message::Prepare(proposal, _)
-            | Message::Commit(proposal) => is_reached(proposal.view) && is_reached(proposal.place),
-            Message::Checkpoint(checkpoint, _) => is_reached(checkpoint.upto),
-            Message::ViewChange(signed) => is_reached(signed.change.view),
-            Message::NewView(view, _) => is_reached(*view),
+            | Message::Commit(proposal) => {
+                in_range(proposal.view) && in_range(proposal.sequence_number)
+            }
+            Message::Checkpoint(checkpoint, _) => in_range(checkpoint.sequence_number),
+            Message::ViewChange(signed) => in_range(signed.view_change.view),
+            Message::NewView(view, _) => in_range(*view),
         }
     }
 }
@@ -137,21 +146,27 @@ impl<C: fmt::Display> fmt::Display for Message<C> {
             Message::PrePrepare(proposal, _) => write!(f, "PrePrepare{{{proposal}}}"),
             Message::Prepare(proposal, _) => write!(f, "Prepare{{{proposal}}}"),
             Message::Commit(proposal) => write!(f, "Commit{{{proposal}}}"),
-            Message::Checkpoint(checkpoint, _) => write!(f, "Checkpoint{{{}}}", checkpoint.upto),
-            Message::ViewChange(SignedChange { change, .. }) => {
-                let prepared = change.prepared.len();
-                write!(f, "ViewChange{{view {}, {prepared} prepared}}", change.view)
+            Message::Checkpoint(checkpoint, _) => {
+                write!(f, "Checkpoint{{{}}}", checkpoint.sequence_number)
+            }
+            Message::ViewChange(SignedViewChange { view_change, .. }) => {
+                let prepared = view_change.prepared.len();
+                write!(
+                    f,
+                    "ViewChange{{view {}, {prepared} prepared}}",
+                    view_change.view
+                )
             }
             Message::NewView(view, _) => write!(f, "NewView{{view {view}}}"),
         }
     }
 }
 
-/// The timer of a replica: something is wanted, and does not happen.
+/// The timer that fires when a pending request has not been executed in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Patience;
+pub struct ViewChangeTimer;
 
-impl fmt::Display for Patience {
+impl fmt::Display for ViewChangeTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("patience")
     }

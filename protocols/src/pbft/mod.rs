@@ -1,20 +1,28 @@
-//! PBFT: a replicated log that up to a third of its replicas cannot spoil, whatever they do.
+//! Practical Byzantine Fault Tolerance (PBFT): state machine replication that tolerates f Byzantine replicas out of
+//! 3f + 1.
 //!
-//! Source: Castro and Liskov 1999 ("Practical Byzantine fault tolerance"), in the version with signatures. Needs authenticated links,
-//! offers a [replicated log](crate::replicated_log). Cost without failures: 2n(n−1) messages a command that the primary is asked for,
-//! one more if another replica is; three message delays. Model: partially synchronous, n > 3f; who crashes stays silent for good.
-//! Where it fails: with more than f faulty replicas nothing is committed. Who leaves out in a view change what it has prepared lets a
-//! committed command be replaced.
+//! Source: Castro and Liskov 1999 ("Practical Byzantine fault tolerance"), in the variant with signatures. Section
+//! numbers refer to this paper.
 //!
-//! It differs from the paper where a simulation can do without: replicas are their own clients; messages bear commands, not digests;
-//! and a checkpoint is the commands since the last one, so that whoever has missed some learns them from it.
+//! * Requires authenticated links. Provides a [replicated log](crate::replicated_log).
+//! * Cost without failures: three message delays and 2n(n−1) messages per command. A command submitted at a backup
+//!   takes one more message.
+//! * Fault model: partially synchronous, n > 3f. A replica that crashes does not rejoin.
+//! * Limitations: with more than f faulty replicas, no command is committed. If replicas omit prepared requests from a
+//!   view change, a committed command can be replaced.
 //!
-//! | file | what | source |
+//! The implementation simplifies the paper in three ways:
+//!
+//! * Replicas act as their own clients.
+//! * Messages contain commands instead of digests.
+//! * A checkpoint contains the commands since the previous checkpoint, so a lagging replica can catch up from it.
+//!
+//! | Module | Contents | Source |
 //! | --- | --- | --- |
-//! | `layer` | the state of a replica, and who handles which event | – |
-//! | `message` | what travels, and what is signed | §4 |
-//! | `ordering` | pre-prepare, prepare, commit; checkpoints | §4.2, §4.3 |
-//! | `view_change` | another primary takes over | §4.4 |
+//! | `layer` | replica state and event dispatch | – |
+//! | `message` | messages and certificates | §4 |
+//! | `ordering` | pre-prepare, prepare and commit phases; checkpoints | §4.2, §4.3 |
+//! | `view_change` | view changes | §4.4 |
 
 mod layer;
 mod message;
@@ -25,6 +33,6 @@ mod view_change;
 
 pub use layer::{Bug, Pbft, Settings};
 pub use message::{
-    Certificate, Change, Checkpoint, Item, Message, Patience, Proposal, SignedChange,
-    StableCheckpoint,
+    Checkpoint, Message, OrderedRequest, PreparedCertificate, Proposal, SignedViewChange,
+    StableCheckpoint, ViewChange, ViewChangeTimer,
 };

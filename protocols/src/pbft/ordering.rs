@@ -1,75 +1,101 @@
-//! The normal case: pre-prepare, prepare, commit (§4.2); and checkpoints (§4.3).
+//! Normal-case operation with the pre-prepare, prepare and commit phases (§4.2), and checkpoints (§4.3).
 
 use alloc::vec::Vec;
 
 use sim_core::kernel::prelude::*;
 
-use super::layer::{Pbft, Stage};
+use super::layer::{Pbft, Status};
 use super::message::{
-    Certificate, Checkpoint, Item, Message, Patience, Proposal, StableCheckpoint,
+    Checkpoint, Message, OrderedRequest, PreparedCertificate, Proposal, StableCheckpoint,
+    ViewChangeTimer,
 };
-use crate::multicast::Signed;
-use crate::replicated_log::Notice;
+use crate::multicast::EchoSignature;
+use crate::replicated_log::LogIndication;
 use crate::signature::Signature;
 
-/// What a signature is for, so that no other use of a key makes the same.
-pub(super) const AGREED: &str = "pbft proposal";
-const REACHED: &str = "pbft checkpoint";
+/// Domain separation tag for signed proposals. It prevents the reuse of a signature in another context.
+pub(super) const PROPOSAL_TAG: &str = "pbft proposal";
+const CHECKPOINT_TAG: &str = "pbft checkpoint";
 
-/// Who is further ahead of the last stable checkpoint has sent nonsense.
-const WINDOW: u64 = 1 << 16;
+/// Distance from the low watermark to the high watermark (k in §4.3). Replicas reject messages with higher sequence
+/// numbers.
+const WATERMARK_WINDOW: u64 = 1 << 16;
 
-fn is_command<C: PartialEq>(item: &Item<C>, command: &C) -> bool {
-    matches!(item, Item::Command(known) if known == command)
+fn is_command<C: PartialEq>(request: &OrderedRequest<C>, command: &C) -> bool {
+    matches!(request, OrderedRequest::Command(known) if known == command)
 }
 
-/// The primary.
+/// Primary side.
 impl<C: Payload> Pbft<C> {
-    /// Was this carried out a little while ago? What is decided behind a gap is not: only another primary may fill that (§4.4).
-    pub(super) fn has_done(&self, command: &C) -> bool {
-        let executed = self.slots.range(..=self.executed);
-        let decided = executed.filter_map(|(_, it)| it.decided.as_ref());
-        let last = self.stable.iter().flat_map(|it| &it.checkpoint.items);
-        let mut done = decided.chain(&self.since).chain(last);
-        done.any(|item| is_command(item, command))
+    /// Returns whether `command` was executed recently.
+    ///
+    /// A command that is committed after a gap in the log does not count, because filling the gap may require a view
+    /// change (§4.4).
+    pub(super) fn was_executed(&self, command: &C) -> bool {
+        let executed = self.slots.range(..=self.last_executed);
+        let committed = executed.filter_map(|(_, it)| it.committed.as_ref());
+        let last = self
+            .stable_checkpoint
+            .iter()
+            .flat_map(|it| &it.checkpoint.requests);
+        let mut done = committed.chain(&self.executed_since_checkpoint).chain(last);
+        done.any(|request| is_command(request, command))
     }
 
-    /// Has it a place in the log already?
-    fn has_place(&self, command: &C) -> bool {
+    /// Returns whether `command` already has a sequence number.
+    fn has_sequence_number(&self, command: &C) -> bool {
         let accepted = self.slots.values().filter_map(|it| it.accepted.as_ref());
         let accepted = accepted
             .filter(|it| it.view == self.view)
-            .map(|it| &it.item);
-        let decided = self.slots.values().filter_map(|it| it.decided.as_ref());
+            .map(|it| &it.request);
+        let committed = self.slots.values().filter_map(|it| it.committed.as_ref());
         accepted
-            .chain(decided)
-            .any(|item| is_command(item, command))
-            || self.has_done(command)
+            .chain(committed)
+            .any(|request| is_command(request, command))
+            || self.was_executed(command)
     }
 
-    /// Gives a command its place, unless the others are too far behind: then it waits for the next checkpoint.
-    pub(super) fn order(&mut self, command: C, fx: &mut impl Effects<Self>) {
-        let window = self.settings.checkpoint_every.saturating_mul(2);
-        if self.has_place(&command) || self.proposed >= self.base().saturating_add(window) {
+    /// Assigns the next sequence number to `command` and starts the pre-prepare phase.
+    ///
+    /// If the primary is two checkpoint intervals ahead of the low watermark, the command waits for the next stable
+    /// checkpoint.
+    pub(super) fn order_request(&mut self, command: C, fx: &mut impl Effects<Self>) {
+        let window = self.settings.checkpoint_interval.saturating_mul(2);
+        if self.has_sequence_number(&command)
+            || self.last_assigned >= self.low_watermark().saturating_add(window)
+        {
             return;
         }
-        self.proposed += 1;
-        self.propose(self.proposed, Item::Command(command), fx);
+        self.last_assigned += 1;
+        self.send_pre_prepare(self.last_assigned, OrderedRequest::Command(command), fx);
     }
 
-    pub(super) fn propose(&mut self, place: u64, item: Item<C>, fx: &mut impl Effects<Self>) {
+    pub(super) fn send_pre_prepare(
+        &mut self,
+        sequence_number: u64,
+        request: OrderedRequest<C>,
+        fx: &mut impl Effects<Self>,
+    ) {
         let view = self.view;
-        let proposal = Proposal { view, place, item };
-        let signature = self.sign(&proposal, fx);
+        let proposal = Proposal {
+            view,
+            sequence_number,
+            request,
+        };
+        let signature = self.accept_proposal(&proposal, fx);
         fx.send(Group::Others, Message::PrePrepare(proposal, signature));
-        self.look_at(place, fx);
+        self.advance_slot(sequence_number, fx);
     }
 
-    /// Agrees to a proposal, and to no other in this view at this place.
-    fn sign(&mut self, proposal: &Proposal<C>, fx: &mut impl Effects<Self>) -> Signature {
+    /// Accepts and signs a proposal. A replica accepts only one proposal per view and sequence number.
+    fn accept_proposal(
+        &mut self,
+        proposal: &Proposal<C>,
+        fx: &mut impl Effects<Self>,
+    ) -> Signature {
         let me = fx.me();
-        let signature = self.signatures.sign(me, &(AGREED, proposal));
-        let slot = self.slots.entry(proposal.place).or_default();
+        let signature = self.signatures.sign(me, &(PROPOSAL_TAG, proposal));
+        let slot = self.slots.entry(proposal.sequence_number).or_default();
         slot.accepted = Some(proposal.clone());
         let signed = (proposal.clone(), signature.clone());
         slot.prepares.insert(me, signed);
@@ -77,7 +103,7 @@ impl<C: Payload> Pbft<C> {
     }
 }
 
-/// Every replica.
+/// The three phases, as run by every replica.
 impl<C: Payload> Pbft<C> {
     pub(super) fn on_pre_prepare(
         &mut self,
@@ -86,35 +112,40 @@ impl<C: Payload> Pbft<C> {
         signature: Signature,
         fx: &mut impl Effects<Self>,
     ) {
-        let Proposal { view, place, .. } = proposal;
-        if from != self.primary(view, fx) || !self.is_within(place) {
+        let Proposal {
+            view,
+            sequence_number,
+            ..
+        } = proposal;
+        if from != self.primary(view, fx) || !self.is_below_high_watermark(sequence_number) {
             return fx.mark("pbft_message_refused");
         }
-        if view > self.view || view == self.view && self.stage == Stage::Changing {
-            if (self.early.len() as u64) < WINDOW {
-                self.early.insert((view, place), (proposal, signature));
+        if view > self.view || view == self.view && self.status == Status::ViewChanging {
+            if (self.buffered_pre_prepares.len() as u64) < WATERMARK_WINDOW {
+                self.buffered_pre_prepares
+                    .insert((view, sequence_number), (proposal, signature));
             }
             return;
         }
-        let slot = self.slots.get(&place);
+        let slot = self.slots.get(&sequence_number);
         let accepted = slot.and_then(|slot| slot.accepted.as_ref());
-        let is_late = view < self.view || accepted.is_some_and(|known| known.view >= view);
-        if is_late || place <= self.base() {
+        let is_stale = view < self.view || accepted.is_some_and(|known| known.view >= view);
+        if is_stale || sequence_number <= self.low_watermark() {
             return;
         }
-        let is_due = match self.left.get(&place) {
-            Some(item) => *item == proposal.item,
-            None => proposal.item != Item::Nothing,
+        let is_expected = match self.reproposals.get(&sequence_number) {
+            Some(request) => *request == proposal.request,
+            None => proposal.request != OrderedRequest::Nothing,
         };
-        if !is_due {
+        if !is_expected {
             return fx.mark("pbft_message_refused");
         }
-        if !self.note(from, &proposal, signature, fx) {
+        if !self.log_prepare(from, &proposal, signature, fx) {
             return;
         }
-        let own = self.sign(&proposal, fx);
+        let own = self.accept_proposal(&proposal, fx);
         fx.send(Group::Others, Message::Prepare(proposal, own));
-        self.look_at(place, fx);
+        self.advance_slot(sequence_number, fx);
     }
 
     pub(super) fn on_prepare(
@@ -124,34 +155,37 @@ impl<C: Payload> Pbft<C> {
         signature: Signature,
         fx: &mut impl Effects<Self>,
     ) {
-        let place = proposal.place;
-        if place > self.base() && self.is_within(place) && self.note(from, &proposal, signature, fx)
+        let sequence_number = proposal.sequence_number;
+        if sequence_number > self.low_watermark()
+            && self.is_below_high_watermark(sequence_number)
+            && self.log_prepare(from, &proposal, signature, fx)
         {
-            self.look_at(place, fx);
+            self.advance_slot(sequence_number, fx);
         }
     }
 
-    /// Notes what another replica has signed; false if that is no signature, or it has signed something later already.
-    fn note(
+    /// Logs another replica's signature on a proposal. Returns `false` if the signature is invalid, or if that replica
+    /// has already signed for this sequence number in the same or a later view.
+    fn log_prepare(
         &mut self,
         from: NodeId,
         proposal: &Proposal<C>,
         signature: Signature,
         fx: &mut impl Effects<Self>,
     ) -> bool {
-        let statement = (AGREED, proposal);
+        let statement = (PROPOSAL_TAG, proposal);
         if !self.signatures.verify(from, &statement, &signature) {
             fx.mark("signature_refused");
             return false;
         }
-        let slot = self.slots.entry(proposal.place).or_default();
+        let slot = self.slots.entry(proposal.sequence_number).or_default();
         let known = slot.prepares.get(&from);
-        let is_news = known.is_none_or(|(known, _)| known.view < proposal.view);
-        if is_news {
+        let is_newer = known.is_none_or(|(known, _)| known.view < proposal.view);
+        if is_newer {
             let signed = (proposal.clone(), signature);
             slot.prepares.insert(from, signed);
         }
-        is_news
+        is_newer
     }
 
     pub(super) fn on_commit(
@@ -160,100 +194,116 @@ impl<C: Payload> Pbft<C> {
         proposal: Proposal<C>,
         fx: &mut impl Effects<Self>,
     ) {
-        let place = proposal.place;
-        if place <= self.base() || !self.is_within(place) {
+        let sequence_number = proposal.sequence_number;
+        if sequence_number <= self.low_watermark() || !self.is_below_high_watermark(sequence_number)
+        {
             return;
         }
-        let slot = self.slots.entry(place).or_default();
+        let slot = self.slots.entry(sequence_number).or_default();
         let known = slot.commits.get(&from);
         if known.is_none_or(|known| known.view < proposal.view) {
             slot.commits.insert(from, proposal);
-            self.look_at(place, fx);
+            self.advance_slot(sequence_number, fx);
         }
     }
 
-    fn is_within(&self, place: u64) -> bool {
-        (1..=self.base().saturating_add(WINDOW)).contains(&place)
+    /// Returns whether a sequence number is positive and does not exceed the high watermark (H in §4.3).
+    fn is_below_high_watermark(&self, sequence_number: u64) -> bool {
+        (1..=self.low_watermark().saturating_add(WATERMARK_WINDOW)).contains(&sequence_number)
     }
 
-    /// Takes the steps for which enough is known of a place.
-    fn look_at(&mut self, place: u64, fx: &mut impl Effects<Self>) {
+    /// Evaluates the paper's *prepared* and *committed-local* predicates for one sequence number.
+    ///
+    /// Once the request is prepared, the replica broadcasts `Commit`. Once a quorum has sent `Commit`, the request is
+    /// ready to execute.
+    fn advance_slot(&mut self, sequence_number: u64, fx: &mut impl Effects<Self>) {
         let (quorum, me) = (self.quorum(fx), fx.me());
-        let is_open = self.stage == Stage::Normal;
-        let Some(slot) = self.slots.get_mut(&place) else {
+        let is_normal = self.status == Status::Normal;
+        let Some(slot) = self.slots.get_mut(&sequence_number) else {
             return;
         };
         let accepted = slot.accepted.clone().filter(|it| it.view == self.view);
-        if let Some(proposal) = accepted.filter(|_| is_open) {
+        if let Some(proposal) = accepted.filter(|_| is_normal) {
             let prepared = slot.certificate.as_ref().map(|known| &known.proposal);
-            let agrees = slot
+            let matching = slot
                 .prepares
                 .iter()
-                .filter(|(_, (its, _))| *its == proposal);
-            if prepared != Some(&proposal) && agrees.clone().count() >= quorum {
-                let signed = agrees.map(|(by, (_, signature))| Signed {
-                    by: *by,
+                .filter(|(_, (candidate, _))| *candidate == proposal);
+            if prepared != Some(&proposal) && matching.clone().count() >= quorum {
+                let signed = matching.map(|(by, (_, signature))| EchoSignature {
+                    signer: *by,
                     signature: signature.clone(),
                 });
-                slot.certificate = Some(Certificate {
-                    signed: signed.collect(),
+                slot.certificate = Some(PreparedCertificate {
+                    signatures: signed.collect(),
                     proposal: proposal.clone(),
                 });
                 slot.commits.insert(me, proposal.clone());
                 fx.send(Group::Others, Message::Commit(proposal));
             }
         }
-        if slot.decided.is_none() {
-            let count = |its: &&Proposal<C>| slot.commits.values().filter(|it| it == its).count();
-            let decided = slot.commits.values().find(|its| count(its) >= quorum);
-            slot.decided = decided.map(|proposal| proposal.item.clone());
-            if slot.decided.is_some() {
+        if slot.committed.is_none() {
+            let count = |candidate: &&Proposal<C>| {
+                slot.commits.values().filter(|it| it == candidate).count()
+            };
+            let committed = slot
+                .commits
+                .values()
+                .find(|candidate| count(candidate) >= quorum);
+            slot.committed = committed.map(|proposal| proposal.request.clone());
+            if slot.committed.is_some() {
                 self.execute(fx);
             }
         }
     }
 
-    /// Carries out what comes next, as far as it is decided.
+    /// Executes committed requests in sequence number order, up to the first gap.
     fn execute(&mut self, fx: &mut impl Effects<Self>) {
-        let before = self.executed;
-        while let Some(item) = self
+        let before = self.last_executed;
+        while let Some(request) = self
             .slots
-            .get(&(self.executed + 1))
-            .and_then(|slot| slot.decided.clone())
+            .get(&(self.last_executed + 1))
+            .and_then(|slot| slot.committed.clone())
         {
-            self.executed += 1;
-            self.since.push(item.clone());
-            if let Item::Command(command) = item {
-                self.wanted.retain(|wanted| *wanted != command);
-                let index = self.executed;
-                fx.indicate(Notice::Committed { index, command });
+            self.last_executed += 1;
+            self.executed_since_checkpoint.push(request.clone());
+            if let OrderedRequest::Command(command) = request {
+                self.pending_requests.retain(|wanted| *wanted != command);
+                let index = self.last_executed;
+                fx.indicate(LogIndication::Committed { index, command });
             }
-            if self.executed % self.settings.checkpoint_every == 0 {
-                self.reach(fx);
+            if self.last_executed % self.settings.checkpoint_interval == 0 {
+                self.take_checkpoint(fx);
             }
         }
-        if self.executed > before {
-            self.changed = 0;
-            self.has_told = false;
-            if self.wanted.is_empty() {
-                fx.disarm(Patience);
+        if self.last_executed > before {
+            self.consecutive_view_changes = 0;
+            self.has_broadcast_pending = false;
+            if self.pending_requests.is_empty() {
+                fx.disarm(ViewChangeTimer);
             } else {
-                fx.arm(Patience, self.patience());
+                fx.arm(ViewChangeTimer, self.current_timeout());
             }
-            self.look_at_checkpoints(fx);
+            self.process_checkpoints(fx);
         }
     }
 }
 
-/// Checkpoints.
+/// Checkpoints and garbage collection (§4.3).
 impl<C: Payload> Pbft<C> {
-    fn reach(&mut self, fx: &mut impl Effects<Self>) {
-        let (me, upto) = (fx.me(), self.executed);
-        let items = core::mem::take(&mut self.since);
-        let checkpoint = Checkpoint { upto, items };
-        let signature = self.signatures.sign(me, &(REACHED, &checkpoint));
+    fn take_checkpoint(&mut self, fx: &mut impl Effects<Self>) {
+        let (me, sequence_number) = (fx.me(), self.last_executed);
+        let requests = core::mem::take(&mut self.executed_since_checkpoint);
+        let checkpoint = Checkpoint {
+            sequence_number,
+            requests,
+        };
+        let signature = self.signatures.sign(me, &(CHECKPOINT_TAG, &checkpoint));
         let signed = (checkpoint.clone(), signature.clone());
-        self.checkpoints.entry(upto).or_default().insert(me, signed);
+        self.checkpoints
+            .entry(sequence_number)
+            .or_default()
+            .insert(me, signed);
         fx.send(Group::Others, Message::Checkpoint(checkpoint, signature));
     }
 
@@ -264,102 +314,120 @@ impl<C: Payload> Pbft<C> {
         signature: Signature,
         fx: &mut impl Effects<Self>,
     ) {
-        let every = self.settings.checkpoint_every;
-        let is_whole = checkpoint.upto % every == 0 && checkpoint.items.len() as u64 == every;
-        if checkpoint.upto <= self.base() {
+        let interval = self.settings.checkpoint_interval;
+        let is_well_formed = checkpoint.sequence_number % interval == 0
+            && checkpoint.requests.len() as u64 == interval;
+        if checkpoint.sequence_number <= self.low_watermark() {
             return;
         }
-        if !is_whole || !self.is_within(checkpoint.upto) {
+        if !is_well_formed || !self.is_below_high_watermark(checkpoint.sequence_number) {
             return fx.mark("pbft_message_refused");
         }
-        let statement = (REACHED, &checkpoint);
+        let statement = (CHECKPOINT_TAG, &checkpoint);
         if !self.signatures.verify(from, &statement, &signature) {
             return fx.mark("signature_refused");
         }
-        let known = self.checkpoints.entry(checkpoint.upto).or_default();
+        let known = self
+            .checkpoints
+            .entry(checkpoint.sequence_number)
+            .or_default();
         known.entry(from).or_insert((checkpoint, signature));
-        self.look_at_checkpoints(fx);
+        self.process_checkpoints(fx);
     }
 
-    /// Learns from the checkpoints of others what it has missed, and forgets what nobody needs.
-    fn look_at_checkpoints(&mut self, fx: &mut impl Effects<Self>) {
-        let every = self.settings.checkpoint_every;
-        let one_correct = self.settings.quorums.one_correct(fx.nodes()) as usize;
+    /// Catches up from a checkpoint that f + 1 replicas have signed. Then garbage-collects the log if a checkpoint has
+    /// become stable.
+    fn process_checkpoints(&mut self, fx: &mut impl Effects<Self>) {
+        let interval = self.settings.checkpoint_interval;
+        let weak_quorum = self.settings.quorums.amplification_threshold(fx.nodes()) as usize;
         let quorum = self.quorum(fx);
-        let next = (self.executed / every + 1).saturating_mul(every);
-        if let Some(missed) = self.agreed_by(next, one_correct) {
-            let places = next - every + 1..=next;
-            for (place, item) in places.zip(missed.checkpoint.items) {
-                let slot = self.slots.entry(place).or_default();
-                slot.decided.get_or_insert(item);
+        let next = (self.last_executed / interval + 1).saturating_mul(interval);
+        if let Some(missed) = self.checkpoint_signed_by(next, weak_quorum) {
+            let sequence_numbers = next - interval + 1..=next;
+            for (sequence_number, request) in sequence_numbers.zip(missed.checkpoint.requests) {
+                let slot = self.slots.entry(sequence_number).or_default();
+                slot.committed.get_or_insert(request);
             }
-            // It looks at the rest when that is carried out.
+            // `execute` calls this function again, which handles the remaining checkpoints.
             return self.execute(fx);
         }
-        let reached = self.checkpoints.range(..=self.executed).rev();
-        let reached: Vec<u64> = reached.map(|(place, _)| *place).collect();
+        let reached = self.checkpoints.range(..=self.last_executed).rev();
+        let reached: Vec<u64> = reached
+            .map(|(sequence_number, _)| *sequence_number)
+            .collect();
         let stable = reached
             .into_iter()
-            .find_map(|place| self.agreed_by(place, quorum));
+            .find_map(|sequence_number| self.checkpoint_signed_by(sequence_number, quorum));
         if let Some(stable) = stable {
-            self.settle(stable, fx);
+            self.make_checkpoint_stable(stable, fx);
         }
     }
 
-    /// The checkpoint at a place that so many have signed.
-    fn agreed_by(&self, place: u64, count: usize) -> Option<StableCheckpoint<C>> {
-        let known = self.checkpoints.get(&place)?;
+    /// Returns the checkpoint at a sequence number, if at least `count` replicas have signed identical ones.
+    fn checkpoint_signed_by(
+        &self,
+        sequence_number: u64,
+        count: usize,
+    ) -> Option<StableCheckpoint<C>> {
+        let known = self.checkpoints.get(&sequence_number)?;
         known.values().find_map(|(checkpoint, _)| {
-            let same = known.iter().filter(|(_, (its, _))| its == checkpoint);
-            let signed = same.map(|(by, (_, signature))| Signed {
-                by: *by,
+            let same = known
+                .iter()
+                .filter(|(_, (candidate, _))| candidate == checkpoint);
+            let proof = same.map(|(by, (_, signature))| EchoSignature {
+                signer: *by,
                 signature: signature.clone(),
             });
-            let signed: Vec<Signed> = signed.collect();
+            let proof: Vec<EchoSignature> = proof.collect();
             let checkpoint = checkpoint.clone();
-            (signed.len() >= count).then_some(StableCheckpoint { checkpoint, signed })
+            (proof.len() >= count).then_some(StableCheckpoint { checkpoint, proof })
         })
     }
 
-    fn settle(&mut self, stable: StableCheckpoint<C>, fx: &mut impl Effects<Self>) {
-        let upto = stable.checkpoint.upto;
+    fn make_checkpoint_stable(&mut self, stable: StableCheckpoint<C>, fx: &mut impl Effects<Self>) {
+        let upto = stable.checkpoint.sequence_number;
         fx.mark("checkpoint_stable");
-        self.stable = Some(stable);
+        self.stable_checkpoint = Some(stable);
         self.slots = self.slots.split_off(&(upto + 1));
         self.checkpoints = self.checkpoints.split_off(&(upto + 1));
-        self.left = self.left.split_off(&(upto + 1));
-        if self.leads(fx) {
-            for command in self.wanted.clone() {
-                self.order(command, fx);
+        self.reproposals = self.reproposals.split_off(&(upto + 1));
+        if self.is_primary(fx) {
+            for command in self.pending_requests.clone() {
+                self.order_request(command, fx);
             }
         }
     }
 
-    /// Takes over a checkpoint that another one has shown.
-    pub(super) fn learn(&mut self, stable: &StableCheckpoint<C>, fx: &mut impl Effects<Self>) {
-        let upto = stable.checkpoint.upto;
-        if upto > self.base() {
+    /// Logs the signatures of a stable checkpoint from a `ViewChange` message, and catches up if possible.
+    pub(super) fn adopt_stable_checkpoint(
+        &mut self,
+        stable: &StableCheckpoint<C>,
+        fx: &mut impl Effects<Self>,
+    ) {
+        let upto = stable.checkpoint.sequence_number;
+        if upto > self.low_watermark() {
             let known = self.checkpoints.entry(upto).or_default();
-            for Signed { by, signature } in &stable.signed {
+            for EchoSignature { signer, signature } in &stable.proof {
                 let signed = (stable.checkpoint.clone(), signature.clone());
-                known.entry(*by).or_insert(signed);
+                known.entry(*signer).or_insert(signed);
             }
-            self.look_at_checkpoints(fx);
+            self.process_checkpoints(fx);
         }
     }
 
-    /// Has a quorum signed this checkpoint?
-    pub(super) fn is_stable(
+    /// Returns whether the checkpoint is well formed and signed by a quorum.
+    pub(super) fn verify_stable_checkpoint(
         &self,
         stable: &StableCheckpoint<C>,
         fx: &mut impl Effects<Self>,
     ) -> bool {
-        let statement = (REACHED, &stable.checkpoint);
-        let (items, every) = (
-            stable.checkpoint.items.len(),
-            self.settings.checkpoint_every,
+        let statement = (CHECKPOINT_TAG, &stable.checkpoint);
+        let (items, interval) = (
+            stable.checkpoint.requests.len(),
+            self.settings.checkpoint_interval,
         );
-        let is_whole = items as u64 == every && stable.checkpoint.upto % every == 0;
-        is_whole && self.is_signed(&statement, &stable.signed, fx)
+        let is_well_formed =
+            items as u64 == interval && stable.checkpoint.sequence_number % interval == 0;
+        is_well_formed && self.is_signed_by_quorum(&statement, &stable.proof, fx)
     }
 }

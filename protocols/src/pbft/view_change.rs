@@ -1,88 +1,103 @@
-//! Another primary takes over (§4.4). What may have been committed is prepared by a quorum, and goes with it into the new view.
+//! View changes, which replace a faulty primary (§4.4).
+//!
+//! A request that may have committed is prepared at a quorum, so the `ViewChange` messages carry it into the new view.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use sim_core::kernel::prelude::*;
 
-use super::layer::{Bug, Pbft, Stage};
-use super::message::{Change, Item, Message, Patience, SignedChange};
-use super::ordering::AGREED;
-use crate::multicast::Signed;
+use super::layer::{Bug, Pbft, Status};
+use super::message::{Message, OrderedRequest, SignedViewChange, ViewChange, ViewChangeTimer};
+use super::ordering::PROPOSAL_TAG;
+use crate::multicast::EchoSignature;
 
-/// What a signature is for.
-const CHANGES: &str = "pbft view change";
+/// Domain separation tag for signed view changes.
+const VIEW_CHANGE_TAG: &str = "pbft view change";
 
 impl<C: Payload> Pbft<C> {
-    /// Wants to be in another view.
-    pub(super) fn change_view(&mut self, view: u64, fx: &mut impl Effects<Self>) {
+    /// Moves to `view` and broadcasts `ViewChange`.
+    pub(super) fn start_view_change(&mut self, view: u64, fx: &mut impl Effects<Self>) {
         fx.mark("view_change");
         self.view = view;
-        self.stage = Stage::Changing;
-        self.changed += 1;
-        self.say_who_leads(fx);
+        self.status = Status::ViewChanging;
+        self.consecutive_view_changes += 1;
+        self.indicate_primary(fx);
         let slots = self.slots.values();
         let prepared = match self.settings.bug {
             Some(Bug::ForgetsPrepared) => Vec::new(),
             None => slots.filter_map(|slot| slot.certificate.clone()).collect(),
         };
-        let change = Change {
+        let view_change = ViewChange {
             view,
-            stable: self.stable.clone(),
+            stable_checkpoint: self.stable_checkpoint.clone(),
             prepared,
         };
-        let by = fx.me();
-        let signature = self.signatures.sign(by, &(CHANGES, &change));
-        let signed = Signed { by, signature };
-        let change = SignedChange { change, signed };
-        self.changes.insert(by, change.clone());
-        fx.send(Group::Others, Message::ViewChange(change));
-        fx.arm(Patience, self.patience());
-        self.begin_view(fx);
+        let signer = fx.me();
+        let signature = self
+            .signatures
+            .sign(signer, &(VIEW_CHANGE_TAG, &view_change));
+        let signed = EchoSignature { signer, signature };
+        let view_change = SignedViewChange {
+            view_change,
+            signed,
+        };
+        self.view_changes.insert(signer, view_change.clone());
+        fx.send(Group::Others, Message::ViewChange(view_change));
+        fx.arm(ViewChangeTimer, self.current_timeout());
+        self.try_send_new_view(fx);
     }
 
     pub(super) fn on_view_change(
         &mut self,
         from: NodeId,
-        change: SignedChange<C>,
+        view_change: SignedViewChange<C>,
         fx: &mut impl Effects<Self>,
     ) {
-        let known = self.changes.get(&from);
-        if known.is_some_and(|known| known.change.view >= change.change.view) {
+        let known = self.view_changes.get(&from);
+        if known.is_some_and(|known| known.view_change.view >= view_change.view_change.view) {
             return;
         }
-        if change.signed.by != from || !self.is_valid(&change, fx) {
+        if view_change.signed.signer != from || !self.verify_view_change(&view_change, fx) {
             return fx.mark("signature_refused");
         }
-        self.changes.insert(from, change);
-        // One of so many is correct: it has reason to leave this view.
-        let one_correct = self.settings.quorums.one_correct(fx.nodes()) as usize;
-        let later = self.changes.values().map(|known| known.change.view);
+        self.view_changes.insert(from, view_change);
+        // If f + 1 replicas have moved to later views, at least one of them is correct. Join the lowest of those views
+        // (§4.5.2).
+        let weak_quorum = self.settings.quorums.amplification_threshold(fx.nodes()) as usize;
+        let later = self
+            .view_changes
+            .values()
+            .map(|known| known.view_change.view);
         let later: Vec<u64> = later.filter(|view| *view > self.view).collect();
         match later.iter().min() {
-            Some(next) if later.len() >= one_correct => self.change_view(*next, fx),
-            _ => self.begin_view(fx),
+            Some(next) if later.len() >= weak_quorum => self.start_view_change(*next, fx),
+            _ => self.try_send_new_view(fx),
         }
     }
 
-    /// Does a quorum wait for the primary of this view, or of a later one?
-    pub(super) fn is_awaited(&self, fx: &mut impl Effects<Self>) -> bool {
-        let changes = self.changes.values();
-        let waits = changes.filter(|it| it.change.view >= self.view);
-        waits.count() >= self.quorum(fx)
+    /// Returns whether a quorum has sent `ViewChange` for the current view or a later one.
+    pub(super) fn has_view_change_quorum(&self, fx: &mut impl Effects<Self>) -> bool {
+        let view_changes = self.view_changes.values();
+        let matching = view_changes.filter(|it| it.view_change.view >= self.view);
+        matching.count() >= self.quorum(fx)
     }
 
-    /// As its primary, begins the view that a quorum wants to be in.
-    fn begin_view(&mut self, fx: &mut impl Effects<Self>) {
-        if self.stage != Stage::Changing || self.primary(self.view, fx) != fx.me() {
+    /// Broadcasts `NewView` and enters the view, if this replica is the new primary and has a quorum of `ViewChange`
+    /// messages.
+    fn try_send_new_view(&mut self, fx: &mut impl Effects<Self>) {
+        if self.status != Status::ViewChanging || self.primary(self.view, fx) != fx.me() {
             return;
         }
         let view = self.view;
-        let changes = self.changes.values().filter(|it| it.change.view == view);
-        let changes: Vec<SignedChange<C>> = changes.cloned().collect();
-        if changes.len() >= self.quorum(fx) {
-            fx.send(Group::Others, Message::NewView(view, changes.clone()));
-            self.enter(view, &changes, fx);
+        let view_changes = self
+            .view_changes
+            .values()
+            .filter(|it| it.view_change.view == view);
+        let view_changes: Vec<SignedViewChange<C>> = view_changes.cloned().collect();
+        if view_changes.len() >= self.quorum(fx) {
+            fx.send(Group::Others, Message::NewView(view, view_changes.clone()));
+            self.enter_view(view, &view_changes, fx);
         }
     }
 
@@ -90,87 +105,124 @@ impl<C: Payload> Pbft<C> {
         &mut self,
         from: NodeId,
         view: u64,
-        changes: &[SignedChange<C>],
+        view_changes: &[SignedViewChange<C>],
         fx: &mut impl Effects<Self>,
     ) {
-        let is_late = view < self.view || view == self.view && self.stage == Stage::Normal;
-        if is_late || from != self.primary(view, fx) {
+        let is_stale = view < self.view || view == self.view && self.status == Status::Normal;
+        if is_stale || from != self.primary(view, fx) {
             return;
         }
-        let of_whom: BTreeSet<NodeId> = changes.iter().map(|change| change.signed.by).collect();
-        let mut all = changes.iter();
-        let is_valid = of_whom.len() >= self.quorum(fx)
-            && all.all(|change| change.change.view == view && self.is_valid(change, fx));
+        let senders: BTreeSet<NodeId> = view_changes
+            .iter()
+            .map(|view_change| view_change.signed.signer)
+            .collect();
+        let mut all = view_changes.iter();
+        let is_valid = senders.len() >= self.quorum(fx)
+            && all.all(|view_change| {
+                view_change.view_change.view == view && self.verify_view_change(view_change, fx)
+            });
         if !is_valid {
             return fx.mark("signature_refused");
         }
-        self.enter(view, changes, fx);
+        self.enter_view(view, view_changes, fx);
     }
 
-    /// Is all signed that a replica takes with it?
-    fn is_valid(&self, signed: &SignedChange<C>, fx: &mut impl Effects<Self>) -> bool {
-        let SignedChange { change, signed } = signed;
-        let base = change.stable.as_ref().map_or(0, |it| it.checkpoint.upto);
-        let statement = (CHANGES, change);
-        signed.by.0 < fx.nodes()
+    /// Verifies the signature, the checkpoint proof and the prepared certificates of a `ViewChange`.
+    fn verify_view_change(
+        &self,
+        signed: &SignedViewChange<C>,
+        fx: &mut impl Effects<Self>,
+    ) -> bool {
+        let SignedViewChange {
+            view_change,
+            signed,
+        } = signed;
+        let min_s = view_change
+            .stable_checkpoint
+            .as_ref()
+            .map_or(0, |it| it.checkpoint.sequence_number);
+        let statement = (VIEW_CHANGE_TAG, view_change);
+        signed.signer.0 < fx.nodes()
             && self
                 .signatures
-                .verify(signed.by, &statement, &signed.signature)
-            && change
-                .stable
+                .verify(signed.signer, &statement, &signed.signature)
+            && view_change
+                .stable_checkpoint
                 .as_ref()
-                .is_none_or(|it| self.is_stable(it, fx))
-            && change.prepared.iter().all(|certificate| {
+                .is_none_or(|it| self.verify_stable_checkpoint(it, fx))
+            && view_change.prepared.iter().all(|certificate| {
                 let proposal = &certificate.proposal;
-                proposal.place > base
-                    && proposal.view < change.view
-                    && self.is_signed(&(AGREED, proposal), &certificate.signed, fx)
+                proposal.sequence_number > min_s
+                    && proposal.view < view_change.view
+                    && self.is_signed_by_quorum(
+                        &(PROPOSAL_TAG, proposal),
+                        &certificate.signatures,
+                        fx,
+                    )
             })
     }
 
-    /// Begins a view with what a quorum has taken with it.
-    fn enter(&mut self, view: u64, changes: &[SignedChange<C>], fx: &mut impl Effects<Self>) {
+    /// Enters `view`. From the `ViewChange` messages, computes the requests that the primary must propose again (O in
+    /// §4.4).
+    fn enter_view(
+        &mut self,
+        view: u64,
+        view_changes: &[SignedViewChange<C>],
+        fx: &mut impl Effects<Self>,
+    ) {
         fx.mark("view_begun");
-        (self.view, self.stage) = (view, Stage::Normal);
-        let stable = changes.iter().filter_map(|it| it.change.stable.as_ref());
-        let stable = stable.max_by_key(|stable| stable.checkpoint.upto);
-        let base = stable.map_or(0, |stable| stable.checkpoint.upto);
-        let mut left: BTreeMap<u64, (u64, Item<C>)> = BTreeMap::new();
-        for certificate in changes.iter().flat_map(|it| &it.change.prepared) {
+        (self.view, self.status) = (view, Status::Normal);
+        let stable = view_changes
+            .iter()
+            .filter_map(|it| it.view_change.stable_checkpoint.as_ref());
+        let stable = stable.max_by_key(|stable| stable.checkpoint.sequence_number);
+        // The paper's min-s is the latest stable checkpoint, and max-s is the highest prepared sequence number.
+        let min_s = stable.map_or(0, |stable| stable.checkpoint.sequence_number);
+        let mut prepared: BTreeMap<u64, (u64, OrderedRequest<C>)> = BTreeMap::new();
+        for certificate in view_changes.iter().flat_map(|it| &it.view_change.prepared) {
             let proposal = &certificate.proposal;
-            let known = left.get(&proposal.place);
+            let known = prepared.get(&proposal.sequence_number);
             let is_later = known.is_none_or(|(view, _)| *view < proposal.view);
-            if proposal.place > base && is_later {
-                left.insert(proposal.place, (proposal.view, proposal.item.clone()));
+            if proposal.sequence_number > min_s && is_later {
+                prepared.insert(
+                    proposal.sequence_number,
+                    (proposal.view, proposal.request.clone()),
+                );
             }
         }
-        let last = left.last_key_value().map_or(base, |(place, _)| *place);
-        let item = |place| {
-            left.get(&place)
-                .map_or(Item::Nothing, |(_, item)| item.clone())
+        let max_s = prepared
+            .last_key_value()
+            .map_or(min_s, |(sequence_number, _)| *sequence_number);
+        let request = |sequence_number| {
+            prepared
+                .get(&sequence_number)
+                .map_or(OrderedRequest::Nothing, |(_, request)| request.clone())
         };
-        let places = base.max(self.base()) + 1..=last;
-        self.left = places.map(|place| (place, item(place))).collect();
-        self.proposed = last.max(self.base());
-        self.has_told = false;
-        self.say_who_leads(fx);
-        match self.wanted.is_empty() {
-            true => fx.disarm(Patience),
-            false => fx.arm(Patience, self.patience()),
+        let sequence_numbers = min_s.max(self.low_watermark()) + 1..=max_s;
+        self.reproposals = sequence_numbers
+            .map(|sequence_number| (sequence_number, request(sequence_number)))
+            .collect();
+        self.last_assigned = max_s.max(self.low_watermark());
+        self.has_broadcast_pending = false;
+        self.indicate_primary(fx);
+        match self.pending_requests.is_empty() {
+            true => fx.disarm(ViewChangeTimer),
+            false => fx.arm(ViewChangeTimer, self.current_timeout()),
         }
         if let Some(stable) = stable {
-            self.learn(stable, fx);
+            self.adopt_stable_checkpoint(stable, fx);
         }
-        if self.leads(fx) {
-            for (place, item) in self.left.clone() {
-                self.propose(place, item, fx);
+        if self.is_primary(fx) {
+            for (sequence_number, request) in self.reproposals.clone() {
+                self.send_pre_prepare(sequence_number, request, fx);
             }
         }
-        for command in self.wanted.clone() {
-            self.pass_on(command, fx);
+        for command in self.pending_requests.clone() {
+            self.forward_to_primary(command, fx);
         }
-        let later = self.early.split_off(&(view + 1, 0));
-        for (_, (proposal, signature)) in core::mem::replace(&mut self.early, later) {
+        let later = self.buffered_pre_prepares.split_off(&(view + 1, 0));
+        for (_, (proposal, signature)) in core::mem::replace(&mut self.buffered_pre_prepares, later)
+        {
             let from = self.primary(proposal.view, fx);
             self.on_pre_prepare(from, proposal, signature, fx);
         }

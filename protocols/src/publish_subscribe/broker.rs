@@ -1,9 +1,14 @@
-//! The broker: it knows who wants to hear of what, and tells them.
+//! A publish/subscribe broker, which stores subscriptions and forwards events to subscribers.
 //!
-//! Source: MQTT 3.1.1. Needs fair-loss links. Cost without failures: a message for each subscriber, and one for the publisher if events are
-//! acknowledged. Model: crash-recovery; subscriptions, and events that not all have heard of, are on its disk.
-//! Where it fails: without acknowledgements whatever the network loses is lost. If sessions end with a crash, a client that comes back has
-//! no subscriptions any more, and hears of nothing. What was counted for a [`Watch`](super::Watch) is forgotten in a crash.
+//! Source: MQTT 3.1.1. Requires fair-loss links.
+//!
+//! Cost without failures: one message per subscriber, plus one to the publisher if events are acknowledged.
+//!
+//! Fault model: crash-recovery. The broker persists subscriptions and unacknowledged events.
+//!
+//! Limitations: at QoS 0, an event that the network drops is lost. Without persistent sessions, a client that restarts
+//! loses its subscriptions and receives no more events. A broker crash resets the event counts of each
+//! [`Watch`](super::Watch).
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -12,84 +17,84 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 
-use abstractions::publish_subscribe::{Counts, Demand, Topic};
+use abstractions::publish_subscribe::{Request, Topic, WatchCounter};
 use serde::{Deserialize, Serialize};
-use sim_core::kernel::invariant::{Invariant, Judged, Process};
+use sim_core::kernel::invariant::{Invariant, InvariantResult, NodeView};
 use sim_core::kernel::prelude::*;
 
-use super::message::{Event as Published, Message};
-use super::store::{Change, Store};
+use super::message::{Message, Published};
+use super::store::{SessionChange, SessionStore};
 use crate::messaging::MessageId;
 use crate::queue::Overflow;
 
-/// How hard broker and clients try to bring an event where it belongs: the qualities of service of MQTT.
+/// An MQTT quality of service (QoS) level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Quality {
-    /// It is sent once.
+pub enum QoS {
+    /// QoS 0: each event is sent once, without acknowledgment.
     AtMostOnce,
-    /// It is sent until it is acknowledged.
+    /// QoS 1: each event is retransmitted until it is acknowledged.
     AtLeastOnce,
-    /// The same, and who receives it knows it when it comes again, even after a crash.
+    /// QoS 2: like QoS 1, but the receiver discards duplicates, even after a crash.
     ExactlyOnce,
 }
 
-/// The settings of a broker.
+/// The settings of a publish/subscribe broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct BrokerSettings {
-    /// How hard it tries.
-    pub quality: Quality,
-    /// Subscriptions outlive a crash of their client.
-    pub durable: bool,
-    /// How long it waits for an acknowledgement before it sends again.
-    pub retry: Span,
-    /// Publishers are told who has not acknowledged their events in that time.
+    /// Quality of service.
+    pub qos: QoS,
+    /// Whether subscriptions survive a crash of their client.
+    pub persistent_sessions: bool,
+    /// Time to wait for an acknowledgment before retransmitting.
+    pub retry_interval: SimDuration,
+    /// Whether to notify a publisher of each subscriber that has not acknowledged its event within the retry interval.
     pub receipts: bool,
-    /// Of how many events a client may be told before it has acknowledged one of them; `None`: any number.
+    /// Maximum number of unacknowledged notifications in flight per client. `None` means unlimited.
     pub prefetch: Option<u32>,
-    /// How many events may wait for a client; `None`: any number.
-    pub limit: Option<u32>,
-    /// What becomes of one more.
+    /// Maximum number of pending events per client. `None` means unlimited.
+    pub max_backlog: Option<u32>,
+    /// Behavior when a client's backlog is full.
     pub overflow: Overflow,
 }
 
-/// The timer: this client has not acknowledged something.
+/// The retransmission timer for a client's unacknowledged notifications.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Unacknowledged(pub NodeId);
+pub struct RedeliveryTimer(pub NodeId);
 
-impl fmt::Display for Unacknowledged {
+impl fmt::Display for RedeliveryTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "no word of {}", self.0)
     }
 }
 
-/// The process between publishers and subscribers, over links `Q`.
+/// A publish/subscribe broker, over links with the guarantee `Q`.
 ///
-/// It marks `notice_dropped` for an event of which a client will not hear, because others wait, and `broker_message_refused` for what is not
-/// for it. It tells how many events wait for clients, its `depth`.
+/// Marks `notice_dropped` when it drops a notification because a client's backlog is full, and `broker_message_refused`
+/// for an unexpected message. The `depth` gauge is the total number of pending notifications.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Broker<Q> {
     settings: BrokerSettings,
-    /// What its disk holds.
-    store: Store,
-    /// Clients whose acknowledgements it waits for.
-    awaited: BTreeSet<NodeId>,
-    /// Events that somebody wants to hear of only if there are several.
-    counts: Counts,
-    /// The depth of which it has told last, if it has told of any.
-    told: Option<u64>,
+    /// In-memory copy of the persisted state.
+    store: SessionStore,
+    /// Clients whose redelivery timer is running.
+    awaiting_ack: BTreeSet<NodeId>,
+    /// Event counts for watches, which notify a client only after several matching events.
+    counts: WatchCounter,
+    /// Last reported value of the `depth` gauge.
+    reported_depth: Option<u64>,
     link: PhantomData<fn() -> Q>,
 }
 
 impl<Q> Broker<Q> {
-    /// A broker that nobody has subscribed at.
+    /// Creates a broker with no subscriptions.
     #[must_use]
     pub fn new(settings: BrokerSettings) -> Self {
         Broker {
             settings,
-            store: Store::default(),
-            awaited: BTreeSet::new(),
-            counts: Counts::default(),
-            told: None,
+            store: SessionStore::default(),
+            awaiting_ack: BTreeSet::new(),
+            counts: WatchCounter::default(),
+            reported_depth: None,
             link: PhantomData,
         }
     }
@@ -98,68 +103,72 @@ impl<Q> Broker<Q> {
 impl<Q: AtLeast<FairLoss>> Protocol for Broker<Q> {
     type Offers = Silent;
     type Needs = Link<Message, Q>;
-    type Timer = Unacknowledged;
-    type Disk = Store;
+    type Timer = RedeliveryTimer;
+    type Disk = SessionStore;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => {
                 self.store = boot.disk;
-                self.notify(0, fx);
+                self.notify_all(0, fx);
             }
             Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg }) => match msg {
-                Message::Ask { id, demand } if id.producer.node == from => {
-                    self.on_demand(id, demand, fx);
+                Message::Ask { id, request } if id.producer.node == from => {
+                    self.on_request(id, request, fx);
                 }
                 Message::Return(id) if id.producer.node == from => {
-                    if !self.settings.durable && !self.store.is_late(id) {
-                        self.write(Change::Gone(id), fx);
+                    if !self.settings.persistent_sessions && !self.store.is_stale(id) {
+                        self.write(SessionChange::Gone(id), fx);
                     }
                     fx.send(from, Message::Done(id));
                 }
                 Message::Heard(number) => {
-                    if self.store.owes(from, number) {
-                        self.write(Change::Heard(from, number), fx);
-                        self.tell_next(from, fx);
+                    if self.store.is_pending(from, number) {
+                        self.write(SessionChange::Heard(from, number), fx);
+                        self.send_next(from, fx);
                     }
                 }
                 _ => fx.mark("broker_message_refused"),
             },
-            Event::Timer(Unacknowledged(node)) => {
-                self.awaited.remove(&node);
+            Event::Timer(RedeliveryTimer(node)) => {
+                self.awaiting_ack.remove(&node);
                 if self.settings.receipts {
                     for (_, event) in self.store.pending(node, 0) {
                         let id = event.id;
                         fx.send(id.producer.node, Message::Missed { id, node });
                     }
                 }
-                self.tell(node, 0, fx);
+                self.notify_client(node, 0, fx);
             }
         }
         let depth = self.store.depth();
-        if self.told.replace(depth) != Some(depth) {
-            fx.level("depth", depth);
+        if self.reported_depth.replace(depth) != Some(depth) {
+            fx.gauge("depth", depth);
         }
     }
 
     fn invariants() -> Vec<Invariant> {
-        vec![Invariant::of_states::<Self>(
+        vec![Invariant::global::<Self>(
             "bounded_buffer",
-            "No more events wait for a subscriber than may.",
+            "No subscriber's backlog exceeds the limit.",
             bounded_buffer,
         )]
     }
 }
 
-fn bounded_buffer<Q: AtLeast<FairLoss>>(brokers: &[Process<'_, Broker<Q>>]) -> Judged {
-    for broker in brokers.iter().filter_map(Process::state) {
-        for node in broker.store.waiting() {
-            let waiting = broker.store.backlog(node);
-            if let Some(limit) = broker.settings.limit.filter(|it| waiting > *it as usize) {
+fn bounded_buffer<Q: AtLeast<FairLoss>>(brokers: &[NodeView<'_, Broker<Q>>]) -> InvariantResult {
+    for broker in brokers.iter().filter_map(NodeView::state) {
+        for node in broker.store.clients_with_backlog() {
+            let backlog = broker.store.backlog(node);
+            if let Some(limit) = broker
+                .settings
+                .max_backlog
+                .filter(|it| backlog > *it as usize)
+            {
                 let node = node.0;
                 return Err(format!(
-                    "{waiting} events wait for node {node}, and the limit is {limit}"
+                    "node {node} has {backlog} pending events, but the limit is {limit}"
                 ));
             }
         }
@@ -168,75 +177,82 @@ fn bounded_buffer<Q: AtLeast<FairLoss>>(brokers: &[Process<'_, Broker<Q>>]) -> J
 }
 
 impl<Q: AtLeast<FairLoss>> Broker<Q> {
-    fn on_demand(&mut self, id: MessageId, demand: Demand, fx: &mut impl Effects<Self>) {
-        let first = self.store.end();
-        let is_done = match demand {
-            Demand::Publish { .. } => {
-                self.settings.quality != Quality::AtLeastOnce && self.store.knows(id)
+    fn on_request(&mut self, id: MessageId, request: Request, fx: &mut impl Effects<Self>) {
+        let first = self.store.next_sequence();
+        let is_duplicate = match request {
+            Request::Publish { .. } => {
+                self.settings.qos != QoS::AtLeastOnce && self.store.has_published(id)
             }
-            Demand::Subscribe(_) | Demand::Unsubscribe(_) | Demand::Watch(_) => {
-                self.store.is_late(id)
+            Request::Subscribe(_) | Request::Unsubscribe(_) | Request::Watch(_) => {
+                self.store.is_stale(id)
             }
         };
-        if !is_done {
-            match demand {
-                Demand::Publish { topic, retain } => {
-                    if !self.has_room(&topic, fx) {
+        if !is_duplicate {
+            match request {
+                Request::Publish { topic, retain } => {
+                    if !self.reserve_capacity(&topic, fx) {
                         return fx.send(id.producer.node, Message::Refused(id));
                     }
                     let event = Published { id, topic };
                     if retain {
-                        self.write(Change::Retained(event.clone()), fx);
+                        self.write(SessionChange::Retained(event.clone()), fx);
                     }
-                    // A copy of an event is no other event.
-                    let watching = match self.store.knows(id) {
+                    // A duplicate event does not count toward a watch.
+                    let watching = match self.store.has_published(id) {
                         true => BTreeSet::new(),
-                        false => self.count(&event.topic, fx),
+                        false => self.triggered_watchers(&event.topic, fx),
                     };
-                    if self.settings.quality == Quality::AtMostOnce {
+                    if self.settings.qos == QoS::AtMostOnce {
                         let subscribers = self.store.subscribers(&event.topic).into_iter();
                         for node in subscribers.chain(watching) {
                             Self::send(node, first, event.clone(), fx);
                         }
                         return;
                     }
-                    self.write(Change::Published(event.clone()), fx);
+                    self.write(SessionChange::Published(event.clone()), fx);
                     for node in watching {
-                        self.owe(node, event.clone(), fx);
+                        self.enqueue_for(node, event.clone(), fx);
                     }
                 }
-                Demand::Watch(watch) => self.write(Change::Watching(id, watch), fx),
-                Demand::Subscribe(pattern) => {
+                Request::Watch(watch) => self.write(SessionChange::Watching(id, watch), fx),
+                Request::Subscribe(pattern) => {
                     let (node, retained) = (id.producer.node, self.store.retained(&pattern));
                     for event in retained {
-                        match self.settings.quality {
-                            Quality::AtMostOnce => Self::send(node, first, event, fx),
-                            _ => self.owe(node, event, fx),
+                        match self.settings.qos {
+                            QoS::AtMostOnce => Self::send(node, first, event, fx),
+                            _ => self.enqueue_for(node, event, fx),
                         }
                     }
-                    self.write(Change::Subscribed(id, pattern), fx);
+                    self.write(SessionChange::Subscribed(id, pattern), fx);
                 }
-                Demand::Unsubscribe(pattern) => self.write(Change::Unsubscribed(id, pattern), fx),
+                Request::Unsubscribe(pattern) => {
+                    self.write(SessionChange::Unsubscribed(id, pattern), fx)
+                }
             }
         }
         fx.send(id.producer.node, Message::Done(id));
-        self.notify(first, fx);
+        self.notify_all(first, fx);
     }
 
-    /// An event of this topic has come. For whom was it one too many?
-    fn count(&mut self, topic: &Topic, fx: &mut impl Effects<Self>) -> BTreeSet<NodeId> {
-        let mut enough = BTreeSet::new();
+    /// Counts an event on `topic` toward all matching watches. Returns the clients whose watches it triggers.
+    fn triggered_watchers(
+        &mut self,
+        topic: &Topic,
+        fx: &mut impl Effects<Self>,
+    ) -> BTreeSet<NodeId> {
+        let mut triggered = BTreeSet::new();
         for (node, watch) in self.store.watches(topic) {
-            if self.counts.count(node, &watch, &topic.name, fx.now()) {
-                enough.insert(node);
+            if self.counts.record(node, &watch, &topic.name, fx.now()) {
+                triggered.insert(node);
             }
         }
-        enough
+        triggered
     }
 
-    /// Makes room for an event of this topic, if it may: else it is refused.
-    fn has_room(&mut self, topic: &Topic, fx: &mut impl Effects<Self>) -> bool {
-        if self.settings.limit.is_none() {
+    /// Ensures that every subscriber of `topic` has backlog capacity for one more event, dropping old notifications if
+    /// the overflow policy allows it. Returns `false` if the event must be rejected.
+    fn reserve_capacity(&mut self, topic: &Topic, fx: &mut impl Effects<Self>) -> bool {
+        if self.settings.max_backlog.is_none() {
             return true;
         }
         let subscribers = self.store.subscribers(topic).into_iter();
@@ -250,63 +266,69 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         true
     }
 
-    /// Does as much wait for this client as may?
+    /// Returns `true` if the client's backlog has reached `max_backlog`.
     fn is_full(&self, node: NodeId) -> bool {
         let backlog = self.store.backlog(node);
-        let limit = self.settings.limit;
+        let limit = self.settings.max_backlog;
         limit.is_some_and(|limit| backlog >= limit as usize)
     }
 
-    /// What is under way may be heard all the same, so that it stays if it can.
+    /// Drops the client's oldest notification beyond the prefetch window, or the newest one if all are within it.
+    /// Notifications in flight are kept where possible, because the client may receive them anyway.
     fn drop_oldest(&mut self, node: NodeId, fx: &mut impl Effects<Self>) {
         let pending = self.store.pending(node, 0);
-        let under_way = self.settings.prefetch.map_or(0, |most| most as usize);
-        let oldest = pending.get(under_way.min(pending.len().saturating_sub(1)));
+        let in_flight = self.settings.prefetch.map_or(0, |limit| limit as usize);
+        let oldest = pending.get(in_flight.min(pending.len().saturating_sub(1)));
         if let Some((number, _)) = oldest {
             fx.mark("notice_dropped");
-            self.write(Change::Heard(node, *number), fx);
+            self.write(SessionChange::Heard(node, *number), fx);
         }
     }
 
-    /// A client is to hear of an event alone, whatever others hear: if there is no room for it, nobody else has to do without.
-    fn owe(&mut self, node: NodeId, event: Published, fx: &mut impl Effects<Self>) {
+    /// Queues a notification for a single client. If the backlog is full, the overflow policy affects only this client,
+    /// and the request is not rejected.
+    fn enqueue_for(&mut self, node: NodeId, event: Published, fx: &mut impl Effects<Self>) {
         if self.is_full(node) {
             if self.settings.overflow == Overflow::Reject {
                 return fx.mark("notice_dropped");
             }
             self.drop_oldest(node, fx);
         }
-        self.write(Change::Owed(node, event), fx);
+        self.write(SessionChange::Owed(node, event), fx);
     }
 
-    /// A client has one notice less: it may have the next one.
-    fn tell_next(&self, node: NodeId, fx: &mut impl Effects<Self>) {
-        let last = self.settings.prefetch.and_then(|most| most.checked_sub(1));
+    /// Sends the notification that enters the client's prefetch window after an acknowledgment, if any.
+    fn send_next(&self, node: NodeId, fx: &mut impl Effects<Self>) {
+        let last = self
+            .settings
+            .prefetch
+            .and_then(|limit| limit.checked_sub(1));
         let next = last.and_then(|last| self.store.pending(node, 0).into_iter().nth(last as usize));
         if let Some((number, event)) = next {
             Self::send(node, number, event, fx);
         }
     }
 
-    /// Tells all clients what they have not heard of, from this notice on.
-    fn notify(&mut self, first: u64, fx: &mut impl Effects<Self>) {
-        for node in self.store.waiting() {
-            self.tell(node, first, fx);
+    /// Sends all clients their pending notifications, starting at sequence number `first`.
+    fn notify_all(&mut self, first: u64, fx: &mut impl Effects<Self>) {
+        for node in self.store.clients_with_backlog() {
+            self.notify_client(node, first, fx);
         }
     }
 
-    /// The same to one client, again and again until it has acknowledged it.
-    fn tell(&mut self, node: NodeId, first: u64, fx: &mut impl Effects<Self>) {
+    /// Sends a client its pending notifications from sequence number `first`, up to the prefetch limit, and starts its
+    /// redelivery timer.
+    fn notify_client(&mut self, node: NodeId, first: u64, fx: &mut impl Effects<Self>) {
         let pending = self.store.pending(node, first);
-        if !pending.is_empty() && self.awaited.insert(node) {
-            fx.arm(Unacknowledged(node), self.settings.retry);
+        if !pending.is_empty() && self.awaiting_ack.insert(node) {
+            fx.arm(RedeliveryTimer(node), self.settings.retry_interval);
         }
         let before = self.store.backlog(node) - pending.len();
-        let most = self
+        let limit = self
             .settings
             .prefetch
-            .map_or(usize::MAX, |most| most as usize);
-        for (number, event) in pending.into_iter().take(most.saturating_sub(before)) {
+            .map_or(usize::MAX, |limit| limit as usize);
+        for (number, event) in pending.into_iter().take(limit.saturating_sub(before)) {
             Self::send(node, number, event, fx);
         }
     }
@@ -315,8 +337,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         fx.send(node, Message::Notify { number, event });
     }
 
-    /// Changes what it keeps, and what is on the disk.
-    fn write(&mut self, change: Change, fx: &mut impl Effects<Self>) {
+    /// Persists a change and applies it to the in-memory state.
+    fn write(&mut self, change: SessionChange, fx: &mut impl Effects<Self>) {
         fx.persist(change.clone());
         self.store.apply(change);
     }

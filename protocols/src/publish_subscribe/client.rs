@@ -1,102 +1,108 @@
-//! A client: it publishes and subscribes.
+//! A client that publishes events and subscribes to topics.
 //!
-//! Source: MQTT 3.1.1. Needs fair-loss links. Cost without failures: 2 messages a demand, but 1 for an event that nobody acknowledges; 1 for
-//! each notice that it acknowledges. Model: crash-recovery; a client that recovers has forgotten its demands.
-//! Several of its events may be under way at once: if one is lost, it comes after the others. Whoever needs them in order lets one go
-//! after the other. It changes its subscriptions while nothing else is under way.
+//! Source: MQTT 3.1.1. Requires fair-loss links.
+//!
+//! Cost without failures: 2 messages per request, or 1 for a publish at QoS 0, plus 1 per acknowledged notification.
+//!
+//! Fault model: crash-recovery. A crash loses the client's pending requests.
+//!
+//! Several publishes can be in flight concurrently. If one is lost, its retransmission arrives out of order, so
+//! preserving order requires an in-flight limit of 1. The client changes its subscriptions only while no other request
+//! is in flight.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use core::fmt;
 use core::marker::PhantomData;
 
-use abstractions::publish_subscribe::{Demand, Notice, PubSub};
+use abstractions::publish_subscribe::{Indication, PubSub, Request};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use super::broker::Quality;
-use super::message::{Event as Published, Message};
-use crate::messaging::{MessageId, Producing};
-use crate::seen::Seen;
+use super::broker::QoS;
+use super::message::{Message, Published};
+use crate::messaging::{MessageId, ProducerId};
+use crate::seen::SeenSet;
 
-/// The settings, the same at all clients.
+/// The settings shared by all clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ClientSettings {
-    /// Whom it asks.
+    /// Broker to connect to.
     pub broker: NodeId,
-    /// How hard it tries.
-    pub quality: Quality,
-    /// How long it waits for an answer before it asks again.
-    pub retry: Span,
-    /// How many events may be under way at once that are acknowledged; `None`: any number.
-    pub in_flight: Option<u32>,
+    /// Quality of service.
+    pub qos: QoS,
+    /// Time to wait for a response before retransmitting.
+    pub retry_interval: SimDuration,
+    /// Maximum number of unacknowledged publishes. `None` means unlimited.
+    pub max_in_flight: Option<u32>,
 }
 
-/// The events that a client has heard of, on its disk if it is to hear of each once.
+/// The set of events that a client has received. It is persisted at QoS 2.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Journal {
-    heard: Seen<Producing>,
+pub struct ReceivedEvents {
+    ids: SeenSet<ProducerId>,
     last: Option<Published>,
 }
 
-/// It has heard of an event.
+/// A disk write that records the receipt of an event.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Heard(pub Published);
+pub struct EventReceived(pub Published);
 
-impl fmt::Display for Heard {
+impl fmt::Display for EventReceived {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} heard", self.0.id)
     }
 }
 
-impl Disk for Journal {
-    type Write = Heard;
+impl Disk for ReceivedEvents {
+    type Write = EventReceived;
 
-    fn apply(&mut self, Heard(event): Heard) {
+    fn apply(&mut self, EventReceived(event): EventReceived) {
         let id = event.id;
-        self.heard.insert_from(id.producer, id.number);
+        self.ids.insert_from(id.producer, id.seq);
         self.last = Some(event);
     }
 }
 
-/// The timer: the broker has not answered this demand.
+/// The retransmission timer of a request to the broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Unanswered(pub MessageId);
+pub struct RequestRetryTimer(pub MessageId);
 
-impl fmt::Display for Unanswered {
+impl fmt::Display for RequestRetryTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} unanswered", self.0)
     }
 }
 
-/// A process that publishes and subscribes, over links `Q`.
+/// A publish/subscribe client, over links with the guarantee `Q`.
 ///
-/// It marks `heard_before` for an event that comes again, and `broker_message_refused` for what is not for it.
+/// Marks `heard_before` for a duplicate event, and `broker_message_refused` for an unexpected message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Client<Q> {
     settings: ClientSettings,
     incarnation: u32,
-    next: u32,
-    /// What it wants of the broker, and has sent: several events, or something else. `None`: it has come back.
-    open: BTreeMap<MessageId, Option<Demand>>,
-    /// What it has not sent yet.
-    unsent: VecDeque<(MessageId, Option<Demand>)>,
-    journal: Journal,
-    /// Who has not heard of its events, as far as it has been told.
+    next_sequence: u32,
+    /// Requests in flight: either any number of publishes or one other request. `None` stands for a reconnect after a
+    /// restart.
+    pending: BTreeMap<MessageId, Option<Request>>,
+    /// Requests that have not been sent yet.
+    unsent: VecDeque<(MessageId, Option<Request>)>,
+    received: ReceivedEvents,
+    /// Missed deliveries that the broker has reported, as pairs of event and subscriber.
     missed: BTreeSet<(MessageId, NodeId)>,
     link: PhantomData<fn() -> Q>,
 }
 
 impl<Q> Client<Q> {
-    /// A client that has asked for nothing.
+    /// Creates a client with no pending requests.
     #[must_use]
     pub fn new(settings: ClientSettings) -> Self {
         Client {
             settings,
             incarnation: 0,
-            next: 0,
-            open: BTreeMap::new(),
+            next_sequence: 0,
+            pending: BTreeMap::new(),
             unsent: VecDeque::new(),
-            journal: Journal::default(),
+            received: ReceivedEvents::default(),
             missed: BTreeSet::new(),
             link: PhantomData,
         }
@@ -106,139 +112,140 @@ impl<Q> Client<Q> {
 impl<Q: AtLeast<FairLoss>> Protocol for Client<Q> {
     type Offers = PubSub;
     type Needs = Link<Message, Q>;
-    type Timer = Unanswered;
-    type Disk = Journal;
+    type Timer = RequestRetryTimer;
+    type Disk = ReceivedEvents;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => self.on_boot(boot, fx),
-            Event::Request(demand) => self.on_demand(demand, fx),
+            Event::Request(request) => self.on_request(request, fx),
             Event::Indication(Arrival { from, msg }) if from == self.settings.broker => match msg {
-                Message::Done(id) => self.on_answer(id, true, fx),
-                Message::Refused(id) => self.on_answer(id, false, fx),
-                Message::Notify { number, event } => self.on_notice(number, event, fx),
+                Message::Done(id) => self.on_response(id, true, fx),
+                Message::Refused(id) => self.on_response(id, false, fx),
+                Message::Notify { number, event } => self.on_notification(number, event, fx),
                 Message::Missed { id, node } => {
-                    // The broker says so again and again.
+                    // The broker repeats this message after every retry interval, so report it only once.
                     if self.missed.insert((id, node)) {
-                        fx.indicate(Notice::Missed { id, node });
+                        fx.indicate(Indication::Missed { id, node });
                     }
                 }
                 _ => fx.mark("broker_message_refused"),
             },
             Event::Indication(_) => fx.mark("broker_message_refused"),
-            Event::Timer(Unanswered(id)) => self.ask(id, fx),
+            Event::Timer(RequestRetryTimer(id)) => self.send_request(id, fx),
         }
     }
 }
 
 impl<Q: AtLeast<FairLoss>> Client<Q> {
-    fn on_boot(&mut self, boot: Boot<Journal>, fx: &mut impl Effects<Self>) {
+    fn on_boot(&mut self, boot: Boot<ReceivedEvents>, fx: &mut impl Effects<Self>) {
         let recovers = boot.is_recovery();
         self.incarnation = boot.incarnation;
-        self.journal = boot.disk;
-        // It may have crashed between the write and saying so.
-        if let Some(Published { id, topic }) = self.journal.last.clone() {
-            fx.indicate(Notice::Notified { id, topic });
+        self.received = boot.disk;
+        // The client may have crashed after it persisted the event but before it delivered the event.
+        if let Some(Published { id, topic }) = self.received.last.clone() {
+            fx.indicate(Indication::Notified { id, topic });
         }
         if recovers {
-            let id = self.name(fx);
+            let id = self.next_id(fx);
             self.unsent.push_back((id, None));
-            self.ask_more(fx);
+            self.send_pending(fx);
         }
     }
 
-    /// The name of the next demand.
-    fn name(&mut self, fx: &mut impl Effects<Self>) -> MessageId {
-        let producer = Producing {
+    /// Allocates the ID of the next request.
+    fn next_id(&mut self, fx: &mut impl Effects<Self>) -> MessageId {
+        let producer = ProducerId {
             node: fx.me(),
             incarnation: self.incarnation,
             queue: 0,
         };
-        let number = self.next;
-        self.next += 1;
-        MessageId { producer, number }
+        let seq = self.next_sequence;
+        self.next_sequence += 1;
+        MessageId { producer, seq }
     }
 
-    fn on_demand(&mut self, demand: Demand, fx: &mut impl Effects<Self>) {
-        let id = self.name(fx);
-        if let Demand::Publish { topic, .. } = &demand {
+    fn on_request(&mut self, request: Request, fx: &mut impl Effects<Self>) {
+        let id = self.next_id(fx);
+        if let Request::Publish { topic, .. } = &request {
             let topic = topic.clone();
-            fx.indicate(Notice::Published { id, topic });
-            if self.settings.quality == Quality::AtMostOnce {
-                return fx.send(self.settings.broker, Message::Ask { id, demand });
+            fx.indicate(Indication::Published { id, topic });
+            if self.settings.qos == QoS::AtMostOnce {
+                return fx.send(self.settings.broker, Message::Ask { id, request });
             }
         }
-        self.unsent.push_back((id, Some(demand)));
-        self.ask_more(fx);
+        self.unsent.push_back((id, Some(request)));
+        self.send_pending(fx);
     }
 
-    /// Sends what may be under way.
-    fn ask_more(&mut self, fx: &mut impl Effects<Self>) {
-        while let Some((id, demand)) = self.unsent.pop_front() {
-            if !self.may_go(demand.as_ref()) {
-                return self.unsent.push_front((id, demand));
+    /// Sends queued requests in order until one of them must wait.
+    fn send_pending(&mut self, fx: &mut impl Effects<Self>) {
+        while let Some((id, request)) = self.unsent.pop_front() {
+            if !self.can_send(request.as_ref()) {
+                return self.unsent.push_front((id, request));
             }
-            self.open.insert(id, demand);
-            self.ask(id, fx);
+            self.pending.insert(id, request);
+            self.send_request(id, fx);
         }
     }
 
-    /// May this demand go now? What is under way is all events, or none.
-    fn may_go(&self, demand: Option<&Demand>) -> bool {
-        let is_event = |demand| matches!(demand, Some(&Demand::Publish { .. }));
-        let Some(under_way) = self.open.values().next() else {
+    /// Returns `true` if `request` can be sent now. Only publishes can be in flight concurrently, up to
+    /// `max_in_flight`.
+    fn can_send(&self, request: Option<&Request>) -> bool {
+        let is_publish = |request| matches!(request, Some(&Request::Publish { .. }));
+        let Some(in_flight) = self.pending.values().next() else {
             return true;
         };
-        let has_room = |most| self.open.len() < most as usize;
-        is_event(demand)
-            && is_event(under_way.as_ref())
-            && self.settings.in_flight.is_none_or(has_room)
+        let has_capacity = |limit| self.pending.len() < limit as usize;
+        is_publish(request)
+            && is_publish(in_flight.as_ref())
+            && self.settings.max_in_flight.is_none_or(has_capacity)
     }
 
-    /// Sends a demand, now and until it is answered.
-    fn ask(&self, id: MessageId, fx: &mut impl Effects<Self>) {
-        if let Some(demand) = self.open.get(&id).cloned() {
-            let msg = match demand {
-                Some(demand) => Message::Ask { id, demand },
+    /// Sends a pending request and starts its retransmission timer.
+    fn send_request(&self, id: MessageId, fx: &mut impl Effects<Self>) {
+        if let Some(request) = self.pending.get(&id).cloned() {
+            let msg = match request {
+                Some(request) => Message::Ask { id, request },
                 None => Message::Return(id),
             };
             fx.send(self.settings.broker, msg);
-            fx.arm(Unanswered(id), self.settings.retry);
+            fx.arm(RequestRetryTimer(id), self.settings.retry_interval);
         }
     }
 
-    fn on_answer(&mut self, id: MessageId, is_done: bool, fx: &mut impl Effects<Self>) {
-        // Else it is a copy.
-        let Some(demand) = self.open.remove(&id) else {
+    fn on_response(&mut self, id: MessageId, is_accepted: bool, fx: &mut impl Effects<Self>) {
+        // Ignore duplicate responses.
+        let Some(request) = self.pending.remove(&id) else {
             return;
         };
-        fx.disarm(Unanswered(id));
-        match demand {
-            Some(Demand::Publish { .. }) => fx.indicate(match is_done {
-                true => Notice::Accepted(id),
-                false => Notice::Refused(id),
+        fx.disarm(RequestRetryTimer(id));
+        match request {
+            Some(Request::Publish { .. }) => fx.indicate(match is_accepted {
+                true => Indication::Accepted(id),
+                false => Indication::Refused(id),
             }),
-            Some(Demand::Subscribe(pattern)) => fx.indicate(Notice::Subscribed(pattern)),
-            Some(Demand::Unsubscribe(pattern)) => fx.indicate(Notice::Unsubscribed(pattern)),
-            Some(Demand::Watch(watch)) => fx.indicate(Notice::Watching(watch)),
+            Some(Request::Subscribe(pattern)) => fx.indicate(Indication::Subscribed(pattern)),
+            Some(Request::Unsubscribe(pattern)) => fx.indicate(Indication::Unsubscribed(pattern)),
+            Some(Request::Watch(watch)) => fx.indicate(Indication::Watching(watch)),
             None => (),
         }
-        self.ask_more(fx);
+        self.send_pending(fx);
     }
 
-    fn on_notice(&mut self, number: u64, event: Published, fx: &mut impl Effects<Self>) {
+    fn on_notification(&mut self, number: u64, event: Published, fx: &mut impl Effects<Self>) {
         let Published { id, topic } = event.clone();
-        let is_known = self.journal.heard.contains_from(id.producer, id.number);
-        if is_known && self.settings.quality != Quality::AtLeastOnce {
+        let is_duplicate = self.received.ids.contains_from(id.producer, id.seq);
+        if is_duplicate && self.settings.qos != QoS::AtLeastOnce {
             fx.mark("heard_before");
         } else {
-            if self.settings.quality == Quality::ExactlyOnce {
-                fx.persist(Heard(event.clone()));
+            if self.settings.qos == QoS::ExactlyOnce {
+                fx.persist(EventReceived(event.clone()));
             }
-            self.journal.apply(Heard(event));
-            fx.indicate(Notice::Notified { id, topic });
+            self.received.apply(EventReceived(event));
+            fx.indicate(Indication::Notified { id, topic });
         }
-        if self.settings.quality != Quality::AtMostOnce {
+        if self.settings.qos != QoS::AtMostOnce {
             fx.send(self.settings.broker, Message::Heard(number));
         }
     }

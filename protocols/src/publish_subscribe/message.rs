@@ -1,60 +1,60 @@
-//! The messages between clients and the broker.
+//! Messages between publish/subscribe clients and the broker.
 
 use core::fmt;
 
-use abstractions::publish_subscribe::{Demand, Topic};
+use abstractions::publish_subscribe::{Request, Topic};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::id::NodeId;
 
 use crate::messaging::MessageId;
 
-/// Something that was published.
+/// A published event.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Event {
-    /// Its name.
+pub struct Published {
+    /// Event ID.
     pub id: MessageId,
-    /// What it is about.
+    /// Topic of the event.
     pub topic: Topic,
 }
 
-/// What travels.
+/// A message between a client and the broker.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message {
-    /// To the broker: do this.
+    /// Client to broker: a request to publish or to change a subscription.
     Ask {
-        /// The name of the demand; if it is to publish, that of the event.
+        /// Request ID. For a publish, this is also the event ID.
         id: MessageId,
-        /// What is to be done.
-        demand: Demand,
+        /// Requested operation.
+        request: Request,
     },
-    /// To the broker: I was down. Whatever you have for me, here I am.
+    /// Client to broker: the client has restarted and is reconnecting.
     Return(MessageId),
-    /// To a client: this demand is fulfilled.
+    /// Broker to client: acknowledges a request.
     Done(MessageId),
-    /// To a client: there is news.
+    /// Broker to client: a notification of an event.
     Notify {
-        /// The number of the notice.
+        /// Sequence number of the notification.
         number: u64,
-        /// Of what.
-        event: Event,
+        /// Published event.
+        event: Published,
     },
-    /// To the broker: I have heard of it.
+    /// Client to broker: acknowledges the notification with this sequence number.
     Heard(u64),
-    /// To a client: a subscriber has not heard of your event.
+    /// Broker to publisher: a subscriber has not acknowledged an event in time.
     Missed {
-        /// The name of the event.
+        /// Event ID.
         id: MessageId,
-        /// The subscriber.
+        /// Subscriber that has not acknowledged the event.
         node: NodeId,
     },
-    /// To a client: there is no room for this event.
+    /// Broker to publisher: the event was rejected because a subscriber's backlog is full.
     Refused(MessageId),
 }
 
 impl fmt::Display for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Message::Ask { id, demand } => write!(f, "Ask{{{id} {demand}}}"),
+            Message::Ask { id, request } => write!(f, "Ask{{{id} {request}}}"),
             Message::Return(id) => write!(f, "Return{{{id}}}"),
             Message::Done(id) => write!(f, "Done{{{id}}}"),
             Message::Notify { event, .. } => write!(f, "Notify{{{} {}}}", event.id, event.topic),

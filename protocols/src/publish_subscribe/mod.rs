@@ -1,7 +1,8 @@
-//! Publish and subscribe: a broker passes each event on to all who want to hear of its topic.
+//! Topic-based publish/subscribe. A broker forwards each event to all subscribers of its topic.
 //!
-//! Source: Eugster, Felber, Guerraoui, Kermarrec 2003 ("The many faces of publish/subscribe"); MQTT 3.1.1 for topics, qualities of service,
-//! sessions and retained events. With S subscribers an event costs 1 + S messages, or 2 + 2S if they are acknowledged.
+//! Source: Eugster, Felber, Guerraoui and Kermarrec 2003 ("The many faces of publish/subscribe"); MQTT 3.1.1 for
+//! topics, QoS levels, sessions and retained messages. With S subscribers, an event costs 1 + S messages, or 2 + 2S
+//! with acknowledgments.
 
 mod broker;
 mod client;
@@ -11,7 +12,7 @@ mod store;
 mod tests;
 
 pub use abstractions::publish_subscribe::*;
-pub use broker::{Broker, BrokerSettings, Quality, Unacknowledged};
-pub use client::{Client, ClientSettings, Heard, Journal, Unanswered};
-pub use message::{Event, Message};
-pub use store::{Change, Store};
+pub use broker::{Broker, BrokerSettings, QoS, RedeliveryTimer};
+pub use client::{Client, ClientSettings, EventReceived, ReceivedEvents, RequestRetryTimer};
+pub use message::{Message, Published};
+pub use store::{SessionChange, SessionStore};

@@ -1,190 +1,197 @@
-//! What the broker keeps: who wants to hear of what, and who has not heard of it.
+//! The durable state of a publish/subscribe broker.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::fmt;
 
-use abstractions::publish_subscribe::{Pattern, Topic, Watch};
+use abstractions::publish_subscribe::{Topic, TopicFilter, Watch};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 
-use super::message::Event;
-use crate::messaging::{MessageId, Producing};
-use crate::seen::Seen;
+use super::message::Published;
+use crate::messaging::{MessageId, ProducerId};
+use crate::seen::SeenSet;
 
-/// Subscriptions and events.
+/// The subscriptions, retained events and pending notifications of a broker.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Store {
-    subscriptions: BTreeMap<NodeId, BTreeSet<Pattern>>,
+pub struct SessionStore {
+    subscriptions: BTreeMap<NodeId, BTreeSet<TopicFilter>>,
     watches: BTreeMap<NodeId, BTreeSet<Watch>>,
-    /// The last event of each topic that was to be retained.
-    retained: BTreeMap<Text, Event>,
-    /// What clients have not heard of, by the numbers of the notices.
-    pending: BTreeMap<NodeId, BTreeMap<u64, Event>>,
-    /// The number of the next notice.
-    next: u64,
-    /// The events that were published.
-    published: Seen<Producing>,
-    /// The last demand of each client that changed its subscriptions.
-    last: BTreeMap<NodeId, MessageId>,
+    /// Latest retained event of each topic.
+    retained: BTreeMap<Text, Published>,
+    /// Unacknowledged notifications, by client and sequence number.
+    pending: BTreeMap<NodeId, BTreeMap<u64, Published>>,
+    /// Sequence number of the next notification.
+    next_sequence: u64,
+    /// IDs of the published events, for deduplication.
+    published: SeenSet<ProducerId>,
+    /// ID of each client's latest subscription request.
+    last_request: BTreeMap<NodeId, MessageId>,
 }
 
-/// What changes in it.
+/// A change to the store. A request ID in a change also identifies the client that made the request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Change {
-    /// The client that demands this wants to hear of these topics.
-    Subscribed(MessageId, Pattern),
-    /// It does not want to any longer.
-    Unsubscribed(MessageId, Pattern),
-    /// An event comes in: all who want to hear of it are to.
-    Published(Event),
-    /// This event is kept for those who subscribe later.
-    Retained(Event),
-    /// This client is to hear of an event.
-    Owed(NodeId, Event),
-    /// It has heard of what this notice says.
+pub enum SessionChange {
+    /// A client subscribed to a topic filter.
+    Subscribed(MessageId, TopicFilter),
+    /// A client unsubscribed from a topic filter.
+    Unsubscribed(MessageId, TopicFilter),
+    /// An event was published, and a notification was queued for each subscriber.
+    Published(Published),
+    /// An event was retained for future subscribers.
+    Retained(Published),
+    /// A notification was queued for one client.
+    Owed(NodeId, Published),
+    /// A client's notification with this sequence number was acknowledged or dropped.
     Heard(NodeId, u64),
-    /// The client that demands this has come back, and begins without subscriptions.
+    /// A client reconnected with a clean session, which discards its subscriptions and pending notifications.
     Gone(MessageId),
-    /// The client that demands this wants to hear if there are several events.
+    /// A client registered a watch, which notifies it only after several matching events.
     Watching(MessageId, Watch),
 }
 
-impl fmt::Display for Change {
+impl fmt::Display for SessionChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Change::Subscribed(id, pattern) => write!(f, "{id} subscribed to {pattern}"),
-            Change::Unsubscribed(id, pattern) => write!(f, "{id} left {pattern}"),
-            Change::Published(event) => write!(f, "{} published", event.id),
-            Change::Retained(event) => write!(f, "{} retained", event.id),
-            Change::Owed(node, event) => write!(f, "{} for {node}", event.id),
-            Change::Heard(node, number) => write!(f, "{node} heard {number}"),
-            Change::Gone(id) => write!(f, "{id} begins anew"),
-            Change::Watching(id, watch) => write!(f, "{id} watches {watch}"),
+            SessionChange::Subscribed(id, pattern) => write!(f, "{id} subscribed to {pattern}"),
+            SessionChange::Unsubscribed(id, pattern) => write!(f, "{id} left {pattern}"),
+            SessionChange::Published(event) => write!(f, "{} published", event.id),
+            SessionChange::Retained(event) => write!(f, "{} retained", event.id),
+            SessionChange::Owed(node, event) => write!(f, "{} for {node}", event.id),
+            SessionChange::Heard(node, number) => write!(f, "{node} heard {number}"),
+            SessionChange::Gone(id) => write!(f, "{id} begins anew"),
+            SessionChange::Watching(id, watch) => write!(f, "{id} watches {watch}"),
         }
     }
 }
 
-impl Store {
-    /// Was this event published? Clients ask again for what was not answered.
+impl SessionStore {
+    /// Returns `true` if this event was already published. The broker uses this to detect retransmissions.
     #[must_use]
-    pub fn knows(&self, id: MessageId) -> bool {
-        self.published.contains_from(id.producer, id.number)
+    pub fn has_published(&self, id: MessageId) -> bool {
+        self.published.contains_from(id.producer, id.seq)
     }
 
-    /// Is this demand, which is about subscriptions, a copy of an old one? A client makes one after the other, so whatever comes
-    /// behind a later one comes too late, also if it is from a life that has ended.
+    /// Returns `true` if this subscription request is a duplicate or has been superseded. A client makes such requests
+    /// one at a time, so any request that arrives after a later one is stale. This includes requests from earlier
+    /// incarnations.
     #[must_use]
-    pub fn is_late(&self, id: MessageId) -> bool {
-        let last = self.last.get(&id.producer.node);
+    pub fn is_stale(&self, id: MessageId) -> bool {
+        let last = self.last_request.get(&id.producer.node);
         last.is_some_and(|last| id <= *last)
     }
 
-    /// Who wants to hear of this topic.
+    /// Returns the clients with a subscription that matches `topic`.
     #[must_use]
     pub fn subscribers(&self, topic: &Topic) -> Vec<NodeId> {
-        let wants = |patterns: &BTreeSet<Pattern>| patterns.iter().any(|p| p.matches(topic));
+        let is_match = |patterns: &BTreeSet<TopicFilter>| patterns.iter().any(|p| p.matches(topic));
         let subscribers = self.subscriptions.iter();
-        let subscribers = subscribers.filter(|(_, patterns)| wants(patterns));
+        let subscribers = subscribers.filter(|(_, patterns)| is_match(patterns));
         subscribers.map(|(node, _)| *node).collect()
     }
 
-    /// Who watches this topic, and how. Who hears of each event anyway needs no more.
+    /// Returns the watches that match `topic`, with their clients. Omits clients that also subscribe to the topic,
+    /// because they receive every event.
     #[must_use]
     pub fn watches(&self, topic: &Topic) -> Vec<(NodeId, Watch)> {
         let subscribers = self.subscribers(topic);
         let watches = self.watches.iter();
         let watches = watches.filter(|(node, _)| !subscribers.contains(node));
-        let watches = watches.flat_map(|(node, own)| own.iter().map(|watch| (*node, watch)));
+        let watches =
+            watches.flat_map(|(node, entries)| entries.iter().map(|watch| (*node, watch)));
         let watches = watches.filter(|(_, watch)| watch.pattern.matches(topic));
         watches.map(|(node, watch)| (node, watch.clone())).collect()
     }
 
-    /// What was retained of these topics.
+    /// Returns the retained events whose topics match `pattern`.
     #[must_use]
-    pub fn retained(&self, pattern: &Pattern) -> Vec<Event> {
+    pub fn retained(&self, pattern: &TopicFilter) -> Vec<Published> {
         let retained = self.retained.values();
-        let wanted = retained.filter(|event| pattern.matches(&event.topic));
-        wanted.cloned().collect()
+        let matching = retained.filter(|event| pattern.matches(&event.topic));
+        matching.cloned().collect()
     }
 
-    /// The clients that have not heard of something.
+    /// Returns the clients that have pending notifications.
     #[must_use]
-    pub fn waiting(&self) -> Vec<NodeId> {
+    pub fn clients_with_backlog(&self) -> Vec<NodeId> {
         self.pending.keys().copied().collect()
     }
 
-    /// How much a client has not heard of.
+    /// Returns the number of pending notifications of a client.
     #[must_use]
     pub fn backlog(&self, node: NodeId) -> usize {
         self.pending.get(&node).map_or(0, BTreeMap::len)
     }
 
-    /// The same of all clients together.
+    /// Returns the total number of pending notifications.
     #[must_use]
     pub fn depth(&self) -> u64 {
-        self.pending.values().map(|own| own.len() as u64).sum()
+        self.pending
+            .values()
+            .map(|entries| entries.len() as u64)
+            .sum()
     }
 
-    /// What a client has not heard of, from this notice on.
+    /// Returns a client's pending notifications with sequence numbers of at least `from`.
     #[must_use]
-    pub fn pending(&self, node: NodeId, from: u64) -> Vec<(u64, Event)> {
-        let own = self.pending.get(&node).into_iter();
-        let own = own.flat_map(|own| own.range(from..));
-        own.map(|(number, event)| (*number, event.clone()))
+    pub fn pending(&self, node: NodeId, from: u64) -> Vec<(u64, Published)> {
+        let entries = self.pending.get(&node).into_iter();
+        let entries = entries.flat_map(|entries| entries.range(from..));
+        entries
+            .map(|(number, event)| (*number, event.clone()))
             .collect()
     }
 
-    /// Has a client not heard of what this notice says?
+    /// Returns `true` if the client's notification with this sequence number is pending.
     #[must_use]
-    pub fn owes(&self, node: NodeId, number: u64) -> bool {
-        let own = self.pending.get(&node);
-        own.is_some_and(|own| own.contains_key(&number))
+    pub fn is_pending(&self, node: NodeId, number: u64) -> bool {
+        let entries = self.pending.get(&node);
+        entries.is_some_and(|entries| entries.contains_key(&number))
     }
 
-    /// The number of the next notice.
+    /// Returns the sequence number that the next notification will get.
     #[must_use]
-    pub const fn end(&self) -> u64 {
-        self.next
+    pub const fn next_sequence(&self) -> u64 {
+        self.next_sequence
     }
 
-    /// This demand changes the subscriptions of this client.
-    fn begin(&mut self, id: MessageId) -> NodeId {
-        self.last.insert(id.producer.node, id);
+    /// Records `id` as the latest subscription request of its client, and returns that client.
+    fn record_request(&mut self, id: MessageId) -> NodeId {
+        self.last_request.insert(id.producer.node, id);
         id.producer.node
     }
 }
 
-impl Disk for Store {
-    type Write = Change;
+impl Disk for SessionStore {
+    type Write = SessionChange;
 
-    fn apply(&mut self, change: Change) {
+    fn apply(&mut self, change: SessionChange) {
         match change {
-            Change::Subscribed(id, pattern) => {
-                let node = self.begin(id);
+            SessionChange::Subscribed(id, pattern) => {
+                let node = self.record_request(id);
                 self.subscriptions.entry(node).or_default().insert(pattern);
             }
-            Change::Watching(id, watch) => {
-                let node = self.begin(id);
+            SessionChange::Watching(id, watch) => {
+                let node = self.record_request(id);
                 self.watches.entry(node).or_default().insert(watch);
             }
-            Change::Unsubscribed(id, pattern) => {
-                let node = self.begin(id);
+            SessionChange::Unsubscribed(id, pattern) => {
+                let node = self.record_request(id);
                 if let Some(patterns) = self.subscriptions.get_mut(&node) {
                     patterns.remove(&pattern);
                 }
             }
-            Change::Published(event) => {
+            SessionChange::Published(event) => {
                 let id = event.id;
-                self.published.insert_from(id.producer, id.number);
+                self.published.insert_from(id.producer, id.seq);
                 for node in self.subscribers(&event.topic) {
-                    self.apply(Change::Owed(node, event.clone()));
+                    self.apply(SessionChange::Owed(node, event.clone()));
                 }
             }
-            Change::Retained(event) => {
+            SessionChange::Retained(event) => {
                 let known = self.retained.get(&event.topic.name).map(|known| known.id);
-                // Else it is a copy that comes late, and its publisher has said something newer.
+                // A late duplicate must not replace a newer event from the same publisher.
                 let is_last = known.is_none_or(|known| {
                     known.producer.node != event.id.producer.node || known <= event.id
                 });
@@ -192,21 +199,21 @@ impl Disk for Store {
                     self.retained.insert(event.topic.name.clone(), event);
                 }
             }
-            Change::Owed(node, event) => {
-                let own = self.pending.entry(node).or_default();
-                own.insert(self.next, event);
-                self.next += 1;
+            SessionChange::Owed(node, event) => {
+                let entries = self.pending.entry(node).or_default();
+                entries.insert(self.next_sequence, event);
+                self.next_sequence += 1;
             }
-            Change::Heard(node, number) => {
-                if let Some(own) = self.pending.get_mut(&node) {
-                    own.remove(&number);
-                    if own.is_empty() {
+            SessionChange::Heard(node, number) => {
+                if let Some(entries) = self.pending.get_mut(&node) {
+                    entries.remove(&number);
+                    if entries.is_empty() {
                         self.pending.remove(&node);
                     }
                 }
             }
-            Change::Gone(id) => {
-                let node = self.begin(id);
+            SessionChange::Gone(id) => {
+                let node = self.record_request(id);
                 self.subscriptions.remove(&node);
                 self.watches.remove(&node);
                 self.pending.remove(&node);

@@ -1,12 +1,12 @@
-//! Broker and clients by themselves: one event in, effects compared as data.
+//! Unit tests for the publish/subscribe broker and client.
 
 use alloc::vec;
 use alloc::vec::Vec;
 
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::rig::Rig;
+use sim_core::kernel::test_harness::TestHarness;
 
-use super::message::Event as Published;
+use super::message::Published;
 use super::*;
 use crate::messaging::MessageId;
 use crate::queue::Overflow;
@@ -14,33 +14,34 @@ use crate::queue::Overflow;
 type B = Broker<FairLoss>;
 type C = Client<FairLoss>;
 
-const RETRY: Span = Span::from_secs(1);
+const RETRY: SimDuration = SimDuration::from_secs(1);
 
-const fn settings(quality: Quality, durable: bool) -> BrokerSettings {
+const fn settings(qos: QoS, persistent_sessions: bool) -> BrokerSettings {
     BrokerSettings {
-        quality,
-        durable,
-        retry: RETRY,
+        qos,
+        persistent_sessions,
+        retry_interval: RETRY,
         receipts: false,
         prefetch: None,
-        limit: None,
+        max_backlog: None,
         overflow: Overflow::Reject,
     }
 }
 
-fn broker(quality: Quality, durable: bool) -> Rig<B> {
-    let mut rig = Rig::new(Broker::new(settings(quality, durable)));
-    rig.boot();
-    rig
+fn broker(qos: QoS, durable: bool) -> TestHarness<B> {
+    let mut harness = TestHarness::new(Broker::new(settings(qos, durable)));
+    harness.boot();
+    harness
 }
 
 const fn id(node: u32, number: u32) -> MessageId {
-    MessageId::first_life(NodeId(node), number)
+    MessageId::in_first_incarnation(NodeId(node), number)
 }
 
-/// Whom the broker tells of something, `Some`, and to whom it says that a demand is fulfilled, `None`.
-fn hears(rig: &mut Rig<B>, from: u32, msg: Message) -> Vec<(u32, Option<u64>)> {
-    let said = |effect: &Effect<B>| match effect {
+/// Delivers `msg` to the broker and returns the receiver of each message that it sends, with the sequence number for a
+/// notification or `None` for a response.
+fn receive(harness: &mut TestHarness<B>, from: u32, msg: Message) -> Vec<(u32, Option<u64>)> {
+    let as_sent = |effect: &Effect<B>| match effect {
         Effect::Request(Transmit {
             to: Group::One(to),
             msg,
@@ -51,174 +52,202 @@ fn hears(rig: &mut Rig<B>, from: u32, msg: Message) -> Vec<(u32, Option<u64>)> {
         _ => None,
     };
     let from = NodeId(from);
-    let effects = rig.indication(Arrival { from, msg }).effects();
-    effects.iter().filter_map(said).collect()
+    let effects = harness.indication(Arrival { from, msg }).effects();
+    effects.iter().filter_map(as_sent).collect()
 }
 
-fn subscribes(rig: &mut Rig<B>, node: u32, pattern: &str) -> Vec<(u32, Option<u64>)> {
-    let demand = Demand::Subscribe(Pattern(pattern.into()));
+fn receive_subscribe(
+    harness: &mut TestHarness<B>,
+    node: u32,
+    pattern: &str,
+) -> Vec<(u32, Option<u64>)> {
+    let request = Request::Subscribe(TopicFilter(pattern.into()));
     let id = id(node, 0);
-    hears(rig, node, Message::Ask { id, demand })
+    receive(harness, node, Message::Ask { id, request })
 }
 
-fn publishes(rig: &mut Rig<B>, number: u32, topic: &str, retain: bool) -> Vec<(u32, Option<u64>)> {
+fn receive_publish(
+    harness: &mut TestHarness<B>,
+    number: u32,
+    topic: &str,
+    retain: bool,
+) -> Vec<(u32, Option<u64>)> {
     let topic = Topic::from(topic);
-    let demand = Demand::Publish { topic, retain };
+    let request = Request::Publish { topic, retain };
     let id = id(3, number);
-    hears(rig, 3, Message::Ask { id, demand })
+    receive(harness, 3, Message::Ask { id, request })
 }
 
 #[test]
-fn tells_those_who_want_to_hear_of_it_until_they_have() {
-    let mut rig = broker(Quality::ExactlyOnce, true);
-    assert_eq!(subscribes(&mut rig, 1, "a/+"), [(1, None)]);
-    subscribes(&mut rig, 2, "#");
-    let told = publishes(&mut rig, 0, "a/b", false);
-    assert_eq!(told, [(3, None), (1, Some(0)), (2, Some(1))]);
-    assert_eq!(publishes(&mut rig, 0, "a/b", false), [(3, None)], "known");
+fn notifies_matching_subscribers_until_acknowledged() {
+    let mut harness = broker(QoS::ExactlyOnce, true);
+    assert_eq!(receive_subscribe(&mut harness, 1, "a/+"), [(1, None)]);
+    receive_subscribe(&mut harness, 2, "#");
+    let sent = receive_publish(&mut harness, 0, "a/b", false);
+    assert_eq!(sent, [(3, None), (1, Some(0)), (2, Some(1))]);
     assert_eq!(
-        publishes(&mut rig, 1, "c", false),
+        receive_publish(&mut harness, 0, "a/b", false),
+        [(3, None)],
+        "duplicate"
+    );
+    assert_eq!(
+        receive_publish(&mut harness, 1, "c", false),
         [(3, None), (2, Some(2))]
     );
-    hears(&mut rig, 2, Message::Heard(1));
-    let again = rig.timer(Unacknowledged(NodeId(2))).effects();
-    assert_eq!(again.len(), 2, "the third notice, and the timer");
-    hears(&mut rig, 2, Message::Heard(2));
-    assert_eq!(rig.timer(Unacknowledged(NodeId(2))).effects(), []);
+    receive(&mut harness, 2, Message::Heard(1));
+    let again = harness.timer(RedeliveryTimer(NodeId(2))).effects();
+    assert_eq!(again.len(), 2, "the third notification and the timer");
+    receive(&mut harness, 2, Message::Heard(2));
+    assert_eq!(harness.timer(RedeliveryTimer(NodeId(2))).effects(), []);
 }
 
 #[test]
-fn tells_once_if_nobody_acknowledges() {
-    let mut rig = broker(Quality::AtMostOnce, true);
-    subscribes(&mut rig, 1, "a");
-    let effects = publishes(&mut rig, 0, "a", true);
+fn qos_0_notifies_once() {
+    let mut harness = broker(QoS::AtMostOnce, true);
+    receive_subscribe(&mut harness, 1, "a");
+    let effects = receive_publish(&mut harness, 0, "a", true);
     assert_eq!(effects, [(1, Some(0))]);
-    let late = subscribes(&mut rig, 2, "#");
-    assert_eq!(late, [(2, Some(0)), (2, None)], "it was retained");
+    let late = receive_subscribe(&mut harness, 2, "#");
+    assert_eq!(
+        late,
+        [(2, Some(0)), (2, None)],
+        "the retained event is delivered"
+    );
 }
 
-/// One notice is under way, and two more events may wait.
+/// One notification can be in flight, and two more can be queued.
 #[test]
-fn whoever_hears_slowly_has_a_bounded_backlog() {
+fn slow_subscriber_has_bounded_backlog() {
     for overflow in [Overflow::Reject, Overflow::DropOldest] {
-        let mut rig = Rig::new(Broker::new(BrokerSettings {
+        let mut harness = TestHarness::new(Broker::new(BrokerSettings {
             prefetch: Some(1),
-            limit: Some(3),
+            max_backlog: Some(3),
             overflow,
-            ..settings(Quality::AtLeastOnce, true)
+            ..settings(QoS::AtLeastOnce, true)
         }));
-        rig.boot();
-        subscribes(&mut rig, 1, "a");
-        let told = [0, 1, 2, 3].map(|number| publishes(&mut rig, number, "a", false));
-        let answered = |told: &Vec<(u32, Option<u64>)>| *told == [(3, None)];
-        assert_eq!(told[0], [(3, None), (1, Some(0))]);
-        assert!(told[1..].iter().all(answered), "they wait");
-        // The first one that waits has made room for the last.
+        harness.boot();
+        receive_subscribe(&mut harness, 1, "a");
+        let sent = [0, 1, 2, 3].map(|number| receive_publish(&mut harness, number, "a", false));
+        let answered = |sent: &Vec<(u32, Option<u64>)>| *sent == [(3, None)];
+        assert_eq!(sent[0], [(3, None), (1, Some(0))]);
+        assert!(sent[1..].iter().all(answered), "later events are queued");
+        // With `DropOldest`, the last event has evicted the oldest queued one.
         let next = if overflow == Overflow::Reject { 1 } else { 2 };
-        assert_eq!(hears(&mut rig, 1, Message::Heard(0)), [(1, Some(next))]);
+        assert_eq!(
+            receive(&mut harness, 1, Message::Heard(0)),
+            [(1, Some(next))]
+        );
     }
 }
 
-/// Whoever subscribes late is owed the last event of each topic, and they may be many.
+/// A new subscriber receives the retained event of every matching topic, which can exceed its backlog limit.
 #[test]
-fn what_was_retained_takes_no_more_room_than_there_is() {
-    let mut rig = Rig::new(Broker::new(BrokerSettings {
-        limit: Some(2),
-        ..settings(Quality::AtLeastOnce, true)
+fn retained_events_respect_backlog_limit() {
+    let mut harness = TestHarness::new(Broker::new(BrokerSettings {
+        max_backlog: Some(2),
+        ..settings(QoS::AtLeastOnce, true)
     }));
-    rig.boot();
+    harness.boot();
     for (topic, number) in ["a", "b", "c"].into_iter().zip(0..) {
-        publishes(&mut rig, number, topic, true);
+        receive_publish(&mut harness, number, topic, true);
     }
-    let told = subscribes(&mut rig, 1, "#");
-    assert_eq!(told, [(1, None), (1, Some(0)), (1, Some(1))]);
-    assert!(rig.marks().contains(&"notice_dropped"));
+    let sent = receive_subscribe(&mut harness, 1, "#");
+    assert_eq!(sent, [(1, None), (1, Some(0)), (1, Some(1))]);
+    assert!(harness.marks().contains(&"notice_dropped"));
 }
 
 #[test]
-fn a_client_that_comes_back_has_its_subscriptions_if_they_are_durable() {
+fn persistent_session_survives_reconnect() {
     for durable in [true, false] {
-        let mut rig = broker(Quality::AtLeastOnce, durable);
-        subscribes(&mut rig, 1, "a");
-        hears(&mut rig, 1, Message::Return(id(1, 1)));
-        let told = publishes(&mut rig, 0, "a", false);
-        assert_eq!(told.contains(&(1, Some(0))), durable);
+        let mut harness = broker(QoS::AtLeastOnce, durable);
+        receive_subscribe(&mut harness, 1, "a");
+        receive(&mut harness, 1, Message::Return(id(1, 1)));
+        let sent = receive_publish(&mut harness, 0, "a", false);
+        assert_eq!(sent.contains(&(1, Some(0))), durable);
     }
 }
 
-/// The network may bring a demand again, long after it was fulfilled.
+/// The network can deliver a duplicate of a request long after the original has completed.
 #[test]
-fn old_demands_change_no_subscription() {
-    let mut rig = broker(Quality::AtLeastOnce, false);
-    let demand = |number, demand| Message::Ask {
+fn stale_requests_do_not_change_subscriptions() {
+    let mut harness = broker(QoS::AtLeastOnce, false);
+    let request = |number, request| Message::Ask {
         id: id(1, number),
-        demand,
+        request,
     };
-    let pattern = || Pattern("a".into());
+    let pattern = || TopicFilter("a".into());
     let old = [
         Message::Return(id(1, 0)),
-        demand(1, Demand::Subscribe(pattern())),
-        demand(2, Demand::Unsubscribe(pattern())),
+        request(1, Request::Subscribe(pattern())),
+        request(2, Request::Unsubscribe(pattern())),
     ];
     for msg in old.clone() {
-        hears(&mut rig, 1, msg);
+        receive(&mut harness, 1, msg);
     }
-    hears(&mut rig, 1, demand(3, Demand::Subscribe(pattern())));
+    receive(&mut harness, 1, request(3, Request::Subscribe(pattern())));
     for msg in old {
-        assert_eq!(hears(&mut rig, 1, msg), [(1, None)], "it is answered");
+        assert_eq!(
+            receive(&mut harness, 1, msg),
+            [(1, None)],
+            "a stale request is still acknowledged"
+        );
     }
-    let told = publishes(&mut rig, 0, "a", false);
-    assert_eq!(told, [(3, None), (1, Some(0))]);
+    let sent = receive_publish(&mut harness, 0, "a", false);
+    assert_eq!(sent, [(3, None), (1, Some(0))]);
 }
 
 #[test]
-fn an_old_event_does_not_take_the_place_of_a_newer_one() {
-    let mut rig = broker(Quality::AtLeastOnce, true);
+fn stale_event_does_not_replace_retained_event() {
+    let mut harness = broker(QoS::AtLeastOnce, true);
     for number in [0, 1, 0] {
-        publishes(&mut rig, number, "a", true);
+        receive_publish(&mut harness, number, "a", true);
     }
-    let pattern = Pattern("a".into());
-    let demand = Demand::Subscribe(pattern);
+    let pattern = TopicFilter("a".into());
+    let request = Request::Subscribe(pattern);
     let ask = Message::Ask {
         id: id(1, 0),
-        demand,
+        request,
     };
     let from = NodeId(1);
-    let effects = rig.indication(Arrival { from, msg: ask }).effects();
-    let told = effects.iter().find_map(|effect| match effect {
+    let effects = harness.indication(Arrival { from, msg: ask }).effects();
+    let sent = effects.iter().find_map(|effect| match effect {
         Effect::Request(Transmit {
             msg: Message::Notify { event, .. },
             ..
         }) => Some(event.id),
         _ => None,
     });
-    assert_eq!(told, Some(id(3, 1)));
+    assert_eq!(sent, Some(id(3, 1)));
 }
 
-/// How often a client tells its user of an event, and how often it answers, if that comes, comes again, and comes after a crash.
-fn heard(quality: Quality) -> [(usize, usize); 3] {
+/// Returns the number of indications and acknowledgments from a client for three deliveries of one event: the original,
+/// a duplicate, and a duplicate after a restart.
+fn delivery_counts(qos: QoS) -> [(usize, usize); 3] {
     let settings = ClientSettings {
         broker: NodeId(3),
-        quality,
-        retry: RETRY,
-        in_flight: None,
+        qos,
+        retry_interval: RETRY,
+        max_in_flight: None,
     };
     let (id, topic, number) = (id(2, 0), Topic::from("a"), 7);
     let event = Published { id, topic };
-    let (mut rig, mut disk) = (Rig::new(C::new(settings)), Journal::default());
-    rig.boot();
+    let (mut harness, mut disk) = (
+        TestHarness::new(C::new(settings)),
+        ReceivedEvents::default(),
+    );
+    harness.boot();
     [1, 2, 3].map(|time| {
         if time == 3 {
             let (disk, incarnation) = (disk.clone(), 1);
-            rig = Rig::new(C::new(settings));
-            rig.boot_with(Boot { disk, incarnation }).effects();
+            harness = TestHarness::new(C::new(settings));
+            harness.boot_with(Boot { disk, incarnation }).effects();
         }
         let (from, event) = (NodeId(3), event.clone());
         let msg = Message::Notify { number, event };
         let mut counts = (0, 0);
-        for effect in rig.indication(Arrival { from, msg }).effects() {
+        for effect in harness.indication(Arrival { from, msg }).effects() {
             match effect {
-                Effect::Persist(heard) => disk.apply(heard),
+                Effect::Persist(write) => disk.apply(write),
                 Effect::Indicate(_) => counts.0 += 1,
                 _ => counts.1 += 1,
             }
@@ -228,69 +257,73 @@ fn heard(quality: Quality) -> [(usize, usize); 3] {
 }
 
 #[test]
-fn a_client_hears_of_an_event_as_often_as_its_quality_says() {
-    assert_eq!(heard(Quality::AtMostOnce), [(1, 0), (0, 0), (1, 0)]);
-    assert_eq!(heard(Quality::AtLeastOnce), [(1, 1), (1, 1), (1, 1)]);
-    assert_eq!(heard(Quality::ExactlyOnce), [(1, 1), (0, 1), (0, 1)]);
+fn qos_determines_duplicate_deliveries() {
+    assert_eq!(delivery_counts(QoS::AtMostOnce), [(1, 0), (0, 0), (1, 0)]);
+    assert_eq!(delivery_counts(QoS::AtLeastOnce), [(1, 1), (1, 1), (1, 1)]);
+    assert_eq!(delivery_counts(QoS::ExactlyOnce), [(1, 1), (0, 1), (0, 1)]);
 }
 
-fn client(in_flight: Option<u32>) -> Rig<C> {
-    let mut rig = Rig::new(C::new(ClientSettings {
+fn client(max_in_flight: Option<u32>) -> TestHarness<C> {
+    let mut harness = TestHarness::new(C::new(ClientSettings {
         broker: NodeId(3),
-        quality: Quality::AtLeastOnce,
-        retry: RETRY,
-        in_flight,
+        qos: QoS::AtLeastOnce,
+        retry_interval: RETRY,
+        max_in_flight,
     }));
-    rig.boot();
-    rig
+    harness.boot();
+    harness
 }
 
-/// The broker has fulfilled a demand of node 0: the names of those that are asked next.
-fn fulfilled(rig: &mut Rig<C>, number: u32) -> Vec<u32> {
+/// Acknowledges request `number` of node 0 and returns the sequence numbers of the requests that the client sends next.
+fn acknowledge(harness: &mut TestHarness<C>, number: u32) -> Vec<u32> {
     let (from, msg) = (NodeId(3), Message::Done(id(0, number)));
-    asked(rig.indication(Arrival { from, msg }).effects())
+    sent_requests(harness.indication(Arrival { from, msg }).effects())
 }
 
-fn asked(effects: Vec<Effect<C>>) -> Vec<u32> {
+fn sent_requests(effects: Vec<Effect<C>>) -> Vec<u32> {
     let name = |effect: &Effect<C>| match effect {
         Effect::Request(Transmit {
             msg: Message::Ask { id, .. },
             ..
-        }) => Some(id.number),
+        }) => Some(id.seq),
         _ => None,
     };
     effects.iter().filter_map(name).collect()
 }
 
-fn subscribe() -> Demand {
-    Demand::Subscribe(Pattern("a".into()))
+fn subscribe() -> Request {
+    Request::Subscribe(TopicFilter("a".into()))
 }
 
-fn publish() -> Demand {
+fn publish() -> Request {
     let (topic, retain) = ("a".into(), false);
-    Demand::Publish { topic, retain }
+    Request::Publish { topic, retain }
 }
 
-/// The broker tells old changes from new ones by their order.
+/// The broker detects stale subscription changes by their sequence numbers, so the client must send them in order.
 #[test]
-fn a_client_changes_its_subscriptions_while_nothing_else_is_under_way() {
-    let mut rig = client(None);
-    let demands = [publish(), publish(), subscribe(), subscribe(), publish()];
-    let sent = demands.map(|demand| asked(rig.request(demand).effects()));
+fn subscription_changes_wait_for_in_flight_requests() {
+    let mut harness = client(None);
+    let requests = [publish(), publish(), subscribe(), subscribe(), publish()];
+    let sent = requests.map(|request| sent_requests(harness.request(request).effects()));
     assert_eq!(sent, [vec![0], vec![1], vec![], vec![], vec![]]);
-    assert_eq!(fulfilled(&mut rig, 1), []);
-    assert_eq!(fulfilled(&mut rig, 1), [], "a copy");
-    assert_eq!(fulfilled(&mut rig, 0), [2]);
-    assert_eq!(fulfilled(&mut rig, 2), [3]);
-    assert_eq!(fulfilled(&mut rig, 3), [4]);
+    assert_eq!(acknowledge(&mut harness, 1), []);
+    assert_eq!(
+        acknowledge(&mut harness, 1),
+        [],
+        "a duplicate acknowledgment is ignored"
+    );
+    assert_eq!(acknowledge(&mut harness, 0), [2]);
+    assert_eq!(acknowledge(&mut harness, 2), [3]);
+    assert_eq!(acknowledge(&mut harness, 3), [4]);
 }
 
 #[test]
-fn no_more_events_are_under_way_than_may_be() {
-    let mut rig = client(Some(2));
-    let sent = [0; 4].map(|_| asked(rig.request(publish()).effects()));
+fn publishes_respect_in_flight_limit() {
+    let mut harness = client(Some(2));
+    let sent = [0; 4].map(|_| sent_requests(harness.request(publish()).effects()));
     assert_eq!(sent, [vec![0], vec![1], vec![], vec![]]);
-    assert_eq!(fulfilled(&mut rig, 1), [2]);
-    let again = rig.timer(Unanswered(id(0, 0))).effects();
-    assert_eq!(asked(again), [0]);
+    assert_eq!(acknowledge(&mut harness, 1), [2]);
+    let again = harness.timer(RequestRetryTimer(id(0, 0))).effects();
+    assert_eq!(sent_requests(again), [0]);
 }

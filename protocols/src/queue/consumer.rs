@@ -1,9 +1,14 @@
-//! A consumer of a queue: it processes one message after the other, and tells the broker.
+//! A queue consumer, which processes messages one at a time and acknowledges them.
 //!
-//! Source: the model of AMQP 0-9-1; Kleppmann 2017, chapter 11, for the inbox. Needs fair-loss links. Cost without failures: 1 message
-//! a delivery. Model: crash-recovery; what it had not processed is lost to it in a crash.
-//! Where it fails: if it acknowledges a message before it has processed it, nobody else will. If it does so afterwards, and crashes in
-//! between, the message is processed twice, unless it keeps an [`Inbox`]; an inbox knows nothing of other consumers.
+//! Source: the AMQP 0-9-1 model; Kleppmann 2017, chapter 11, for the inbox. Requires fair-loss links.
+//!
+//! Cost without failures: 1 message per delivery.
+//!
+//! Fault model: crash-recovery. A crash loses the consumer's buffer of unprocessed messages.
+//!
+//! Limitations: a consumer that acknowledges on receipt loses the message if it crashes before processing it. A
+//! consumer that acknowledges after processing causes duplicate processing if it crashes before the acknowledgment,
+//! unless it keeps an [`Inbox`]. An inbox does not deduplicate across consumers.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
@@ -13,122 +18,123 @@ use core::fmt;
 use core::marker::PhantomData;
 
 use serde::{Deserialize, Serialize};
-use sim_core::kernel::invariant::{Invariant, Judged, Process};
+use sim_core::kernel::invariant::{Invariant, InvariantResult, NodeView};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Sampler;
 use sim_core::kernel::text::Text;
 
 use ConsumerTimer::Worked;
 
-use super::fields::FieldUse;
-use super::message::{Delivering, Delivery, Message};
+use super::fields::FieldPolicy;
+use super::message::{ConsumerMessage, Delivery, Message};
 use crate::messaging::{
-    Handover, MessageId, Messaging, Producing, Progress, Telling, Unknown, version,
+    IndicationOnly, MessageEvent, MessageId, Messaging, ProducerId, ProducerMessage,
+    UnknownVersionPolicy, version,
 };
-use crate::partitioned_log::Events;
-use crate::seen::Seen;
+use crate::partitioned_log::EventStyle;
+use crate::seen::SeenSet;
 
-/// When a consumer tells the broker that a message is done.
+/// The point at which a consumer acknowledges a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Acknowledge {
-    /// When it has processed it.
+pub enum AckMode {
+    /// After processing the message.
     AfterProcessing,
-    /// When it has received it.
+    /// Immediately on receipt, before processing.
     OnReceipt,
 }
 
-/// The settings, the same at all consumers of a queue.
+/// The settings shared by all consumers of a queue.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ConsumerSettings {
-    /// Who delivers.
+    /// Primary broker.
     pub broker: NodeId,
-    /// Who does so when that one is gone.
+    /// Mirror that takes over if the primary fails.
     pub mirror: Option<NodeId>,
-    /// It says when it has received a message.
+    /// Whether to send the broker a receipt for each delivery.
     pub receipts: bool,
-    /// When a message is done.
-    pub acknowledge: Acknowledge,
-    /// How many messages the broker is to let it have at once; `None`: any number.
+    /// Acknowledgment mode.
+    pub ack_mode: AckMode,
+    /// Maximum number of unacknowledged messages. `None` means unlimited.
     pub prefetch: Option<u32>,
-    /// How long it processes a message; `None`: no time at all.
-    pub work: Option<Sampler>,
-    /// How likely an attempt is to fail.
-    pub failure: Probability,
-    /// It writes down what it has processed, together with the effect, and does not process it again.
+    /// Distribution of the processing time per message. `None` means zero.
+    pub processing_time: Option<Sampler>,
+    /// Probability that a processing attempt fails.
+    pub failure_probability: Probability,
+    /// Whether to persist the ID of each processed message atomically with its effect, and skip duplicates.
     pub inbox: bool,
-    /// What it does with messages of a version that it does not know; `None`: it knows all.
-    pub unknown: Option<Unknown>,
-    /// It asks for each message; `None`: the broker sends them by itself.
-    pub polling: Option<Polling>,
-    /// Whether it has to ask the producer of a message what that is about.
-    pub events: Events,
-    /// Which fields of a message it needs, and which it may know.
-    pub fields: FieldUse,
+    /// Handling of messages with an unknown version. If `None`, the consumer understands all versions.
+    pub unknown_version: Option<UnknownVersionPolicy>,
+    /// Polling settings. If `None`, the broker pushes messages.
+    pub polling: Option<PollSettings>,
+    /// Whether events are self-contained or the consumer must fetch their details from the producer.
+    pub events: EventStyle,
+    /// Message fields that the consumer requires and is allowed to see.
+    pub fields: FieldPolicy,
 }
 
-/// How a consumer asks for messages.
+/// The timing of a polling consumer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Polling {
-    /// How long it waits before it asks again if there was none.
-    pub every: Span,
-    /// How long it waits for an answer before it asks again.
-    pub retry: Span,
+pub struct PollSettings {
+    /// Delay before the next poll after an empty response.
+    pub interval: SimDuration,
+    /// Time to wait for a response before polling again.
+    pub retry_interval: SimDuration,
 }
 
-/// What a consumer has processed, on its disk.
+/// The durable set of messages that a consumer has processed, used for deduplication.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Inbox {
-    processed: Seen<Producing>,
-    last: Option<Processed>,
+    processed: SeenSet<ProducerId>,
+    last: Option<InboxEntry>,
 }
 
-/// A message was processed: written together with its effect.
+/// An inbox entry, written atomically with the effect of a message.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Processed {
-    /// Which.
+pub struct InboxEntry {
+    /// Message ID.
     pub id: MessageId,
-    /// What it was about.
+    /// Message key.
     pub key: Text,
-    /// The number of the attempt, from 1.
+    /// Attempt number, starting at 1.
     pub attempt: u32,
-    /// Where it stood in its queue.
-    pub place: u64,
+    /// Offset of the message in the broker's store.
+    pub offset: u64,
 }
 
-impl fmt::Display for Processed {
+impl fmt::Display for InboxEntry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} processed", self.id)
     }
 }
 
 impl Disk for Inbox {
-    type Write = Processed;
+    type Write = InboxEntry;
 
-    fn apply(&mut self, done: Processed) {
-        self.processed.insert_from(done.id.producer, done.id.number);
-        self.last = Some(done);
+    fn apply(&mut self, entry: InboxEntry) {
+        self.processed.insert_from(entry.id.producer, entry.id.seq);
+        self.last = Some(entry);
     }
 }
 
-/// The timers. All are written as names of messages: most consumers know no other timer than the first.
+/// A timer of a consumer. Every timer is serialized as a message ID, because most consumers use only `Worked`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "MessageId", into = "MessageId")]
 pub enum ConsumerTimer {
-    /// This message is processed.
+    /// Processing of this message finished.
     ///
-    /// It is armed when the message comes, also if others are before it. So whoever asks why a message was processed finds how it came,
-    /// and not the work before it.
+    /// The timer is armed when the message arrives, even if others are ahead of it in the buffer. The causal chain of
+    /// the processing event therefore leads to the delivery, not to the preceding work.
     Worked(MessageId),
-    /// It is time to ask again, for a message or about one: there was none, or the answer is lost.
+    /// The consumer polls again or repeats its requests for event details, after an empty or lost response.
     Ask,
 }
 
-/// No message has this name.
-const ASK: MessageId = MessageId::first_life(NodeId::ALL, u32::MAX);
+/// Reserved message ID that encodes `ConsumerTimer::Ask`.
+const POLL_TIMER_ID: MessageId = MessageId::in_first_incarnation(NodeId::ALL, u32::MAX);
 
 impl From<MessageId> for ConsumerTimer {
     fn from(id: MessageId) -> Self {
-        match id == ASK {
+        match id == POLL_TIMER_ID {
             true => ConsumerTimer::Ask,
             false => Worked(id),
         }
@@ -139,7 +145,7 @@ impl From<ConsumerTimer> for MessageId {
     fn from(timer: ConsumerTimer) -> Self {
         match timer {
             Worked(id) => id,
-            ConsumerTimer::Ask => ASK,
+            ConsumerTimer::Ask => POLL_TIMER_ID,
         }
     }
 }
@@ -153,35 +159,37 @@ impl fmt::Display for ConsumerTimer {
     }
 }
 
-/// A process that consumes, over links `Q`.
+/// A queue consumer, over links with the guarantee `Q`.
 ///
-/// It marks `processing_failed`, `field_missing`, `version_unknown`, `known_from_inbox` for what it does not process again, and `broker_message_refused` for
-/// what is not for it. It tells its `buffer`: how many messages it has.
+/// Marks `processing_failed`, `field_missing`, `version_unknown`, `known_from_inbox` (a duplicate was skipped) and
+/// `broker_message_refused` (an unexpected message arrived). The `buffer` gauge is the number of messages that the
+/// consumer holds.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Consumer<Q> {
     settings: ConsumerSettings,
     incarnation: u32,
-    /// Who delivered last.
+    /// Broker that sent the latest delivery.
     broker: NodeId,
-    /// The last life of the broker that it has heard of.
-    broker_life: u32,
-    /// Deliveries that have come, by lives of the broker: the network may bring one twice.
-    seen: Seen<u32>,
-    /// What it has not processed; it works at the first.
+    /// Latest known incarnation of the broker.
+    broker_incarnation: u32,
+    /// Delivery tags received, by broker incarnation. Used to drop duplicates that the network creates.
+    seen: SeenSet<u32>,
+    /// Unprocessed messages. The first one is in progress.
     buffer: VecDeque<Job>,
-    /// Messages about which it has asked their producers.
-    unclear: BTreeMap<MessageId, Delivery>,
-    /// When it began with the first, on its monotonic clock.
-    begun: LocalTime,
+    /// Thin events whose details the consumer has requested from their producers.
+    awaiting_details: BTreeMap<MessageId, Delivery>,
+    /// Time at which processing of the first buffered message started, on the monotonic clock.
+    started_at: LocalTime,
     inbox: Inbox,
-    /// It came upon a version that it does not know.
+    /// Whether the consumer has stopped because of an unknown message version.
     has_stopped: bool,
-    /// How many messages it has told of last, if it has told of any.
-    told: Option<usize>,
-    /// How often it has asked for a message.
-    questions: u32,
-    /// It has asked, or waits until it asks again; or it may not read.
-    has_asked: bool,
+    /// Last reported value of the `buffer` gauge.
+    reported_buffer: Option<usize>,
+    /// Number of polls sent in this incarnation.
+    poll_count: u32,
+    /// Whether polling is suspended: a poll is in flight, the poll interval has not elapsed, or the consumer lacks read
+    /// permission.
+    poll_pending: bool,
     link: PhantomData<fn() -> Q>,
 }
 
@@ -191,38 +199,38 @@ struct Job {
     delivery: Delivery,
     /// Other copies of the message in the queue. They are acknowledged once the message is processed.
     copies: Vec<Delivery>,
-    /// How long it takes.
-    work: Span,
+    /// Sampled processing time.
+    processing_time: SimDuration,
 }
 
-/// How many deliveries after one that was lost are remembered.
-const GAPS_MAX: usize = 1024;
+/// Maximum number of delivery tags that are tracked after a gap caused by a lost delivery.
+const MAX_TRACKED_AFTER_GAP: usize = 1024;
 
 impl<Q> Consumer<Q> {
-    /// A consumer that has nothing to do.
+    /// Creates an idle consumer.
     #[must_use]
     pub fn new(settings: ConsumerSettings) -> Self {
         Consumer {
             broker: settings.broker,
             settings,
             incarnation: 0,
-            broker_life: 0,
-            seen: Seen::new(),
+            broker_incarnation: 0,
+            seen: SeenSet::new(),
             buffer: VecDeque::new(),
-            unclear: BTreeMap::new(),
-            begun: LocalTime::from_nanos(0),
+            awaiting_details: BTreeMap::new(),
+            started_at: LocalTime::from_nanos(0),
             inbox: Inbox::default(),
             has_stopped: false,
-            told: None,
-            questions: 0,
-            has_asked: false,
+            reported_buffer: None,
+            poll_count: 0,
+            poll_pending: false,
             link: PhantomData,
         }
     }
 }
 
 impl<Q: AtLeast<FairLoss>> Protocol for Consumer<Q> {
-    type Offers = Telling<Messaging>;
+    type Offers = IndicationOnly<Messaging>;
     type Needs = Link<Message, Q>;
     type Timer = ConsumerTimer;
     type Disk = Inbox;
@@ -233,9 +241,10 @@ impl<Q: AtLeast<FairLoss>> Protocol for Consumer<Q> {
             Event::Boot(boot) => {
                 self.incarnation = boot.incarnation;
                 self.inbox = boot.disk;
-                // It may have crashed between the write and saying so.
+                // The consumer may have crashed after it persisted the inbox entry but before it reported the message
+                // as processed.
                 if let Some(last) = self.inbox.last.clone() {
-                    Self::tell(last, fx);
+                    Self::report_processed(last, fx);
                 }
             }
             Event::Request(never) => match never {},
@@ -243,61 +252,66 @@ impl<Q: AtLeast<FairLoss>> Protocol for Consumer<Q> {
                 from,
                 msg: Either::Right(msg),
             }) if from == self.settings.broker || Some(from) == self.settings.mirror => match msg {
-                Delivering::Deliver(delivery) => self.on_delivery(from, delivery, fx),
-                Delivering::Heartbeat => {
-                    fx.send(from, Either::Right(Delivering::Alive(self.incarnation)));
+                ConsumerMessage::Deliver(delivery) => self.on_delivery(from, delivery, fx),
+                ConsumerMessage::Heartbeat => {
+                    fx.send(
+                        from,
+                        Either::Right(ConsumerMessage::Alive(self.incarnation)),
+                    );
                 }
-                Delivering::Empty => {
+                ConsumerMessage::Empty => {
                     if let Some(polling) = self.settings.polling {
-                        fx.arm(ConsumerTimer::Ask, polling.every);
+                        fx.arm(ConsumerTimer::Ask, polling.interval);
                     }
                 }
-                Delivering::Forbidden => {
-                    self.has_asked = true;
+                ConsumerMessage::Forbidden => {
+                    self.poll_pending = true;
                     fx.disarm(ConsumerTimer::Ask);
                 }
                 _ => fx.mark("broker_message_refused"),
             },
             Event::Indication(Arrival {
                 from,
-                msg: Either::Left(Handover::Tell(id, _)),
+                msg: Either::Left(ProducerMessage::Tell(id, _)),
             }) if from == id.producer.node => {
-                if let Some(delivery) = self.unclear.remove(&id) {
-                    self.begin(delivery, fx);
+                if let Some(delivery) = self.awaiting_details.remove(&id) {
+                    self.start_processing(delivery, fx);
                 }
             }
             Event::Indication(_) => fx.mark("broker_message_refused"),
-            Event::Timer(Worked(id)) => self.on_worked(id, fx),
+            Event::Timer(Worked(id)) => self.on_processing_timer(id, fx),
             Event::Timer(ConsumerTimer::Ask) => {
-                self.has_asked = false;
-                for id in self.unclear.keys() {
-                    self.ask_producer(*id, fx);
+                self.poll_pending = false;
+                for id in self.awaiting_details.keys() {
+                    self.request_details(*id, fx);
                 }
             }
         }
         if let Some(polling) = self.settings.polling
             && !self.has_stopped
             && self.held() == 0
-            && !core::mem::replace(&mut self.has_asked, true)
+            && !core::mem::replace(&mut self.poll_pending, true)
         {
-            self.ask(polling, fx);
+            self.poll(polling, fx);
         }
         let held = self.held();
-        if self.told.replace(held) != Some(held) {
-            fx.level("buffer", held as u64);
+        if self.reported_buffer.replace(held) != Some(held) {
+            fx.gauge("buffer", held as u64);
         }
     }
 
     fn invariants() -> Vec<Invariant> {
-        vec![Invariant::of_states::<Self>(
+        vec![Invariant::global::<Self>(
             "bounded_buffer",
-            "No consumer holds more messages than its prefetch allows.",
+            "No consumer holds more messages than its prefetch limit.",
             bounded_buffer,
         )]
     }
 }
 
-fn bounded_buffer<Q: AtLeast<FairLoss>>(consumers: &[Process<'_, Consumer<Q>>]) -> Judged {
+fn bounded_buffer<Q: AtLeast<FairLoss>>(
+    consumers: &[NodeView<'_, Consumer<Q>>],
+) -> InvariantResult {
     for process in consumers {
         if let Some(consumer) = process.state()
             && let Some(prefetch) = consumer.settings.prefetch
@@ -305,7 +319,7 @@ fn bounded_buffer<Q: AtLeast<FairLoss>>(consumers: &[Process<'_, Consumer<Q>>]) 
         {
             let (node, held) = (process.node.0, consumer.held());
             return Err(format!(
-                "node {node} holds {held} messages, and its prefetch is {prefetch}"
+                "node {node} holds {held} messages, but its prefetch limit is {prefetch}"
             ));
         }
     }
@@ -313,214 +327,245 @@ fn bounded_buffer<Q: AtLeast<FairLoss>>(consumers: &[Process<'_, Consumer<Q>>]) 
 }
 
 impl<Q: AtLeast<FairLoss>> Consumer<Q> {
-    /// How many messages it has.
+    /// Returns the number of messages that the consumer holds, including those that are waiting for details.
     fn held(&self) -> usize {
-        self.buffer.len() + self.unclear.len()
+        self.buffer.len() + self.awaiting_details.len()
     }
 
-    /// Asks for a message. Who has a mirror cannot know which of the two has the queues.
-    fn ask(&mut self, polling: Polling, fx: &mut impl Effects<Self>) {
-        let (life, number) = (self.incarnation, self.questions);
-        self.questions += 1;
+    /// Polls for a message. The poll also goes to the mirror, because the consumer does not know which broker serves
+    /// the queues.
+    fn poll(&mut self, polling: PollSettings, fx: &mut impl Effects<Self>) {
+        let (incarnation, number) = (self.incarnation, self.poll_count);
+        self.poll_count += 1;
         let brokers = [Some(self.settings.broker), self.settings.mirror];
         for broker in brokers.into_iter().flatten() {
-            fx.send(broker, Either::Right(Delivering::Ask { life, number }));
+            fx.send(
+                broker,
+                Either::Right(ConsumerMessage::Ask {
+                    incarnation,
+                    number,
+                }),
+            );
         }
-        fx.arm(ConsumerTimer::Ask, polling.retry);
+        fx.arm(ConsumerTimer::Ask, polling.retry_interval);
     }
 
-    /// Asks what a thin event is about. If the answer is lost, the next delivery leads to a new question; but a consumer that polls gets
-    /// no delivery while it holds a message, and needs a timer.
-    fn ask_producer(&self, id: MessageId, fx: &mut impl Effects<Self>) {
-        fx.send(id.producer.node, Either::Left(Handover::Ask(id)));
+    /// Requests the details of a thin event from its producer.
+    ///
+    /// If the response is lost, a push consumer retries when the message is redelivered. A polling consumer receives no
+    /// deliveries while it holds a message, so it needs a retry timer.
+    fn request_details(&self, id: MessageId, fx: &mut impl Effects<Self>) {
+        fx.send(id.producer.node, Either::Left(ProducerMessage::Ask(id)));
         if let Some(polling) = self.settings.polling {
-            fx.arm(ConsumerTimer::Ask, polling.retry);
+            fx.arm(ConsumerTimer::Ask, polling.retry_interval);
         }
     }
 
     fn on_delivery(&mut self, from: NodeId, delivery: Delivery, fx: &mut impl Effects<Self>) {
-        let (life, tag) = (delivery.incarnation, delivery.tag);
-        if life < self.broker_life || !self.seen.insert_bounded(life, tag, GAPS_MAX) {
+        let (incarnation, tag) = (delivery.incarnation, delivery.delivery_tag);
+        if incarnation < self.broker_incarnation
+            || !self
+                .seen
+                .insert_bounded(incarnation, tag, MAX_TRACKED_AFTER_GAP)
+        {
             return;
         }
         self.broker = from;
         if self.settings.polling.is_some() {
-            self.has_asked = false;
-            if self.unclear.is_empty() {
+            self.poll_pending = false;
+            if self.awaiting_details.is_empty() {
                 fx.disarm(ConsumerTimer::Ask);
             }
         }
-        if self.settings.fields.may_know.is_some() {
-            let forbidden = self.settings.fields.forbidden(&delivery.publish);
+        if self.settings.fields.allowed.is_some() {
+            let forbidden = self.settings.fields.first_forbidden(&delivery.publish);
             let id = delivery.id;
-            fx.indicate(Progress::Learned { id, forbidden });
+            fx.indicate(MessageEvent::Learned { id, forbidden });
         }
         if self.settings.receipts {
-            let Delivery { place, id, .. } = delivery;
-            fx.send(from, Either::Right(Delivering::Received { place, id }));
+            let Delivery { offset, id, .. } = delivery;
+            fx.send(
+                from,
+                Either::Right(ConsumerMessage::Received { offset, id }),
+            );
         }
-        let is_new_life = core::mem::replace(&mut self.broker_life, life) < life;
-        match self.settings.acknowledge {
-            Acknowledge::OnReceipt => self.ack(&delivery, fx),
-            // What is not acknowledged the broker delivers again in its new life.
-            Acknowledge::AfterProcessing if is_new_life => {
+        let broker_restarted =
+            core::mem::replace(&mut self.broker_incarnation, incarnation) < incarnation;
+        match self.settings.ack_mode {
+            AckMode::OnReceipt => self.ack(&delivery, fx),
+            // A restarted broker redelivers all unacknowledged messages, so discard the buffered ones.
+            AckMode::AfterProcessing if broker_restarted => {
                 for job in self.buffer.drain(..) {
                     fx.disarm(Worked(job.delivery.id));
                 }
-                self.unclear.clear();
+                self.awaiting_details.clear();
             }
-            Acknowledge::AfterProcessing => (),
+            AckMode::AfterProcessing => (),
         }
         let id = delivery.id;
-        if self.inbox.processed.contains_from(id.producer, id.number) {
+        if self.inbox.processed.contains_from(id.producer, id.seq) {
             fx.mark("known_from_inbox");
-            return self.done(&delivery, fx);
+            return self.ack_after_processing(&delivery, fx);
         }
-        // The broker has lost patience with this very consumer, which is still at it.
+        // The broker may redeliver a message that this consumer still holds, for example after a visibility timeout.
         let held = self.buffer.iter_mut().find(|job| job.delivery.id == id);
         if let Some(job) = held {
-            let before = core::mem::replace(&mut job.delivery, delivery);
-            // Or it is in its queue twice, as a dead letter of another queue, and once is enough.
-            job.copies.retain(|copy| copy.place != job.delivery.place);
-            if before.place != job.delivery.place {
-                job.copies.push(before);
+            let previous = core::mem::replace(&mut job.delivery, delivery);
+            // A different offset means that dead-lettering has put a second copy in the queue. Process the message
+            // once and acknowledge every copy.
+            job.copies.retain(|copy| copy.offset != job.delivery.offset);
+            if previous.offset != job.delivery.offset {
+                job.copies.push(previous);
             }
             return;
         }
-        if self.settings.events == Events::Thin {
-            self.ask_producer(id, fx);
-            self.unclear.insert(id, delivery);
+        if self.settings.events == EventStyle::Thin {
+            self.request_details(id, fx);
+            self.awaiting_details.insert(id, delivery);
             return;
         }
-        self.begin(delivery, fx);
+        self.start_processing(delivery, fx);
     }
 
-    /// It has all that it needs to process a message.
-    fn begin(&mut self, delivery: Delivery, fx: &mut impl Effects<Self>) {
+    /// Samples a message's processing time and adds the message to the buffer. Without a processing time, finishes the
+    /// message immediately.
+    fn start_processing(&mut self, delivery: Delivery, fx: &mut impl Effects<Self>) {
         let id = delivery.id;
-        let Some(law) = &self.settings.work else {
+        let Some(distribution) = &self.settings.processing_time else {
             return self.finish(&delivery, &[], fx);
         };
-        let (work, now) = (fx.draw("work", law), fx.monotonic());
+        let (processing_time, now) = (fx.draw("work", distribution), fx.monotonic());
         if self.buffer.is_empty() {
-            self.begun = now;
+            self.started_at = now;
         }
         self.buffer.push_back(Job {
             delivery,
             copies: Vec::new(),
-            work,
+            processing_time,
         });
-        fx.arm(Worked(id), self.left(self.buffer.len(), now));
+        fx.arm(Worked(id), self.remaining_time(self.buffer.len(), now));
     }
 
-    /// How long it takes until so many messages are processed.
-    fn left(&self, count: usize, now: LocalTime) -> Span {
+    /// Returns the time until the first `count` buffered messages are processed.
+    fn remaining_time(&self, count: usize, now: LocalTime) -> SimDuration {
         let jobs = self.buffer.iter().take(count);
-        let all = jobs.fold(Span::ZERO, |sum, job| sum.saturating_add(job.work));
-        self.begun.after(all).since(now)
+        let all = jobs.fold(SimDuration::ZERO, |sum, job| {
+            sum.saturating_add(job.processing_time)
+        });
+        self.started_at.after(all).since(now)
     }
 
-    /// The first message has had its time. If something had held up the work before this one, it is not over yet.
-    fn on_worked(&mut self, id: MessageId, fx: &mut impl Effects<Self>) {
+    /// Finishes the first buffered message if its processing time has elapsed. Restarts the timer of `id` if earlier
+    /// work has delayed that message.
+    fn on_processing_timer(&mut self, id: MessageId, fx: &mut impl Effects<Self>) {
         let now = fx.monotonic();
-        if self.left(1, now) == Span::ZERO
+        if self.remaining_time(1, now) == SimDuration::ZERO
             && let Some(Job {
                 delivery, copies, ..
             }) = self.buffer.pop_front()
         {
-            self.begun = now;
-            // Clocks that change their pace may let timers run out in another order.
+            self.started_at = now;
+            // A change in the clock rate can make timers fire out of order.
             if delivery.id != id {
                 fx.disarm(Worked(delivery.id));
             }
             self.finish(&delivery, &copies, fx);
         }
-        let place = self.buffer.iter().position(|job| job.delivery.id == id);
-        if let Some(place) = place {
-            fx.arm(Worked(id), self.left(place + 1, now));
+        let offset = self.buffer.iter().position(|job| job.delivery.id == id);
+        if let Some(offset) = offset {
+            fx.arm(Worked(id), self.remaining_time(offset + 1, now));
         }
     }
 
-    /// A message is processed, or could not be.
+    /// Completes a processing attempt, and acknowledges or rejects the message and its copies according to the outcome.
     fn finish(&mut self, delivery: &Delivery, copies: &[Delivery], fx: &mut impl Effects<Self>) {
         let all = || copies.iter().chain([delivery]);
         let Delivery {
-            place, id, attempt, ..
+            offset,
+            id,
+            attempt,
+            ..
         } = *delivery;
         let release = self.incarnation + 1;
-        let unknown = self.settings.unknown;
+        let unknown = self.settings.unknown_version;
         let unknown = unknown.filter(|_| version(&delivery.publish) > release);
         if unknown.is_some() {
             fx.mark("version_unknown");
         }
         match unknown {
-            Some(Unknown::Drop) => return all().for_each(|copy| self.done(copy, fx)),
-            Some(Unknown::Stop) => {
+            Some(UnknownVersionPolicy::Drop) => {
+                return all().for_each(|copy| self.ack_after_processing(copy, fx));
+            }
+            Some(UnknownVersionPolicy::Stop) => {
                 self.has_stopped = true;
                 return;
             }
-            Some(Unknown::Fail) | None => (),
+            Some(UnknownVersionPolicy::Fail) | None => (),
         }
-        // Who asks the producer about a message is told all that it needs.
-        let says_all = self.settings.events == Events::Fat;
-        let is_missing = says_all && self.settings.fields.is_missing(&delivery.publish);
+        // Only self-contained events can lack a field. For a thin event, the producer supplies all required fields.
+        let is_self_contained = self.settings.events == EventStyle::Fat;
+        let is_missing =
+            is_self_contained && self.settings.fields.lacks_required(&delivery.publish);
         if is_missing {
             fx.mark("field_missing");
         }
         if delivery.publish.poison || unknown.is_some() || is_missing || self.fails(fx) {
             fx.mark("processing_failed");
-            if self.settings.acknowledge == Acknowledge::AfterProcessing {
-                for &Delivery { place, id, .. } in all() {
-                    fx.send(self.broker, Either::Right(Delivering::Nack { place, id }));
+            if self.settings.ack_mode == AckMode::AfterProcessing {
+                for &Delivery { offset, id, .. } in all() {
+                    fx.send(
+                        self.broker,
+                        Either::Right(ConsumerMessage::Nack { offset, id }),
+                    );
                 }
             }
             return;
         }
         let key = delivery.publish.key.clone();
-        let done = Processed {
+        let entry = InboxEntry {
             id,
             key,
             attempt,
-            place,
+            offset,
         };
         if self.settings.inbox {
-            self.inbox.apply(done.clone());
-            fx.persist(done.clone());
+            self.inbox.apply(entry.clone());
+            fx.persist(entry.clone());
         }
-        Self::tell(done, fx);
-        all().for_each(|copy| self.done(copy, fx));
+        Self::report_processed(entry, fx);
+        all().for_each(|copy| self.ack_after_processing(copy, fx));
     }
 
-    /// Nothing is left to do for a message.
-    fn done(&self, delivery: &Delivery, fx: &mut impl Effects<Self>) {
-        if self.settings.acknowledge == Acknowledge::AfterProcessing {
+    /// Acknowledges a message, unless it was already acknowledged on receipt.
+    fn ack_after_processing(&self, delivery: &Delivery, fx: &mut impl Effects<Self>) {
+        if self.settings.ack_mode == AckMode::AfterProcessing {
             self.ack(delivery, fx);
         }
     }
 
     fn fails(&self, fx: &mut impl Effects<Self>) -> bool {
-        let failure = self.settings.failure;
+        let failure = self.settings.failure_probability;
         failure > Probability::NEVER && fx.chance("failure", failure)
     }
 
-    fn tell(done: Processed, fx: &mut impl Effects<Self>) {
-        let Processed {
+    fn report_processed(entry: InboxEntry, fx: &mut impl Effects<Self>) {
+        let InboxEntry {
             id,
             key,
             attempt,
-            place,
-        } = done;
-        fx.indicate(Progress::Processed {
+            offset,
+        } = entry;
+        fx.indicate(MessageEvent::Processed {
             id,
             key,
             attempt,
-            place,
+            queue_position: offset,
         });
     }
 
     fn ack(&self, delivery: &Delivery, fx: &mut impl Effects<Self>) {
-        let Delivery { place, id, .. } = *delivery;
-        let ack = Delivering::Ack { place, id };
+        let Delivery { offset, id, .. } = *delivery;
+        let ack = ConsumerMessage::Ack { offset, id };
         fx.send(self.broker, Either::Right(ack));
     }
 }

@@ -1,93 +1,94 @@
-//! Exchanges: which queues a message goes to.
+//! Exchanges and bindings, which route messages to queues.
 //!
-//! Source: the exchanges of AMQP 0-9-1, section 3.1.3, and what RabbitMQ adds to them: exchanges bound to exchanges, alternate exchanges,
-//! consistent hashing. That is done by the highest random weight (Thaler, Ravishankar 1998): if a queue is added or taken away, only the
-//! keys of that queue move.
+//! Source: AMQP 0-9-1, section 3.1.3, and RabbitMQ's extensions: exchange-to-exchange bindings, alternate exchanges and
+//! the consistent hash exchange. Consistent hashing uses rendezvous (highest random weight) hashing (Thaler and
+//! Ravishankar 1998), so adding or removing a queue moves only the keys of that queue.
 
 use alloc::collections::BTreeSet;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use abstractions::messaging::Condition;
+use abstractions::messaging::HeaderCondition;
 use sim_core::kernel::canonical::digest;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::text::Text;
 
-use crate::messaging::{Properties, Publish};
+use crate::messaging::{MessageProperties, Publish};
 use crate::publish_subscribe::matches;
 
-/// What an exchange goes by.
+/// The routing algorithm of an exchange.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ExchangeType {
-    /// The key is that of the binding.
+    /// Matches bindings whose key equals the routing key.
     Direct,
-    /// The key matches the pattern of the binding: `*` stands for one word between dots, `#` for any number of them.
+    /// Matches bindings whose pattern matches the routing key. `*` matches one dot-separated word, and `#` matches any
+    /// number of words.
     Topic,
-    /// All bindings.
+    /// Matches all bindings.
     Fanout,
-    /// The headers of the message are as the binding asks.
+    /// Matches bindings whose conditions the message headers satisfy.
     Headers,
-    /// One of the bindings, the same one for each key.
+    /// Selects one binding by hashing the routing key.
     ConsistentHash,
 }
 
-/// How many conditions of a binding have to be true of a message.
+/// The way in which a binding combines its header conditions (`x-match`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Match {
-    /// All of them.
+pub enum HeaderMatch {
+    /// All conditions must hold.
     All,
-    /// At least one.
+    /// At least one condition must hold.
     Any,
 }
 
-/// Where messages are given, to be passed on.
+/// An exchange, which receives published messages and routes them along its bindings.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Exchange {
-    /// Its name.
+    /// Exchange name.
     pub name: Text,
-    /// What it goes by.
-    pub of_type: ExchangeType,
-    /// The exchange that gets what no binding of this one wants.
+    /// Routing algorithm.
+    pub exchange_type: ExchangeType,
+    /// Alternate exchange, which receives the messages that match no binding.
     pub alternate: Option<Text>,
-    /// Who may publish to it; nobody: all may.
+    /// Producers that may publish to this exchange. If empty, all may publish.
     pub publishers: Vec<NodeId>,
 }
 
-/// An exchange passes messages on to a queue, or to another exchange.
+/// A binding from an exchange to a queue or another exchange.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Binding {
-    /// The name of the exchange.
+    /// Name of the source exchange.
     pub source: Text,
-    /// The name of the queue or the exchange.
+    /// Name of the destination queue or exchange.
     pub destination: Text,
-    /// Which key, or which pattern of keys.
+    /// Binding key, or a pattern for a topic exchange.
     pub key: Text,
-    /// What is asked of its headers.
-    pub headers: Vec<Condition>,
-    /// How many of them.
-    pub matching: Match,
-    /// How large its share of the keys is, if they are hashed.
+    /// Header conditions, for a headers exchange.
+    pub headers: Vec<HeaderCondition>,
+    /// Whether all header conditions must hold, or any one.
+    pub header_match: HeaderMatch,
+    /// Relative share of the keys, for a consistent hash exchange.
     pub weight: u32,
 }
 
-/// Queues, exchanges and bindings.
+/// The routing topology of a broker: queues, exchanges and bindings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Routes {
-    /// The names of the queues.
+pub struct RoutingTable {
+    /// Queue names.
     pub queues: Vec<Text>,
-    /// The exchanges.
+    /// Declared exchanges.
     pub exchanges: Vec<Exchange>,
-    /// What is bound to them.
+    /// Bindings of all exchanges.
     pub bindings: Vec<Binding>,
 }
 
-impl Routes {
-    /// The places of the queues that a message goes to, each once. The default exchange passes it to the queue whose name is its key.
-    /// None if there is no such exchange.
+impl RoutingTable {
+    /// Returns the indices of the queues that a message is routed to, or `None` if its exchange does not exist. The
+    /// default exchange routes a message to the queue whose name equals the routing key.
     #[must_use]
     pub fn route(&self, publish: &Publish) -> Option<BTreeSet<usize>> {
         match exchange_of(publish) {
-            "" => Some(self.direct(publish).into_iter().collect()),
+            "" => Some(self.default_exchange_queue(publish).into_iter().collect()),
             name => {
                 let exchange = self.exchange(name)?;
                 Some(self.route_from(exchange, publish))
@@ -95,18 +96,18 @@ impl Routes {
         }
     }
 
-    /// The place of the queue that a message names itself, through the default exchange.
+    /// Returns the index of the queue that a message addresses through the default exchange, if any.
     #[must_use]
-    pub fn direct(&self, publish: &Publish) -> Option<usize> {
+    pub fn default_exchange_queue(&self, publish: &Publish) -> Option<usize> {
         match exchange_of(publish) {
             "" => self.queue(&publish.key),
             _ => None,
         }
     }
 
-    /// May this process publish this message where it wants to?
+    /// Returns `true` if `producer` may publish to the message's exchange.
     #[must_use]
-    pub fn allow(&self, producer: NodeId, publish: &Publish) -> bool {
+    pub fn may_publish(&self, producer: NodeId, publish: &Publish) -> bool {
         let properties = publish.properties.as_deref();
         let exchange = properties.and_then(|known| self.exchange(known.exchange.as_str()));
         exchange.is_none_or(|exchange| {
@@ -114,7 +115,8 @@ impl Routes {
         })
     }
 
-    /// The places of the queues for a message that is given to a queue or an exchange of this name, whatever it says itself.
+    /// Returns the indices of the queues that a message reaches through the queue or exchange named `destination`.
+    /// Ignores the exchange that the message names.
     #[must_use]
     pub fn route_to(&self, destination: &Text, publish: &Publish) -> BTreeSet<usize> {
         match self.exchange(destination.as_str()) {
@@ -123,7 +125,7 @@ impl Routes {
         }
     }
 
-    /// The place of the queue with this name.
+    /// Returns the index of the queue with this name.
     #[must_use]
     pub fn queue(&self, name: &Text) -> Option<usize> {
         self.queues.iter().position(|queue| queue == name)
@@ -134,49 +136,50 @@ impl Routes {
         exchanges.find(|exchange| exchange.name.as_str() == name)
     }
 
-    /// Each exchange is asked once, so that a cycle of them ends.
+    /// Returns the queues that a message reaches from the exchange `first`. Visits each exchange once, so routing
+    /// terminates even if the bindings form a cycle.
     fn route_from(&self, first: &Exchange, publish: &Publish) -> BTreeSet<usize> {
         let mut queues = BTreeSet::new();
-        let (mut asked, mut next) = (vec![&first.name], 0);
-        while let Some(exchange) = asked
+        let (mut visited, mut next) = (vec![&first.name], 0);
+        while let Some(exchange) = visited
             .get(next)
             .and_then(|name| self.exchange(name.as_str()))
         {
             next += 1;
-            let mut destinations = self.wanting(exchange, publish);
+            let mut destinations = self.matching_destinations(exchange, publish);
             if destinations.is_empty() {
                 destinations.extend(&exchange.alternate);
             }
             for destination in destinations {
                 if let Some(queue) = self.queue(destination) {
                     queues.insert(queue);
-                } else if !asked.contains(&destination) {
-                    asked.push(destination);
+                } else if !visited.contains(&destination) {
+                    visited.push(destination);
                 }
             }
         }
         queues
     }
 
-    /// Whom the bindings of one exchange name for a message.
-    fn wanting(&self, exchange: &Exchange, publish: &Publish) -> Vec<&Text> {
+    /// Returns the destinations of the bindings of `exchange` that match the message.
+    fn matching_destinations(&self, exchange: &Exchange, publish: &Publish) -> Vec<&Text> {
         let bindings = self.bindings.iter();
         let bindings = bindings.filter(|binding| binding.source == exchange.name);
-        if exchange.of_type == ExchangeType::ConsistentHash {
-            let heaviest = bindings.max_by_key(|binding| binding.draw(&publish.key));
+        if exchange.exchange_type == ExchangeType::ConsistentHash {
+            let heaviest = bindings.max_by_key(|binding| binding.rendezvous_score(&publish.key));
             return heaviest
                 .map(|binding| &binding.destination)
                 .into_iter()
                 .collect();
         }
-        let wants = |binding: &&Binding| match exchange.of_type {
+        let is_match = |binding: &&Binding| match exchange.exchange_type {
             ExchangeType::Direct => binding.key == publish.key,
             ExchangeType::Topic => matches(binding.key.as_str(), publish.key.as_str(), '.', "*"),
             ExchangeType::Fanout | ExchangeType::ConsistentHash => true,
-            ExchangeType::Headers => binding.finds_headers(publish.properties.as_deref()),
+            ExchangeType::Headers => binding.matches_headers(publish.properties.as_deref()),
         };
-        let wanting = bindings.filter(wants);
-        wanting.map(|binding| &binding.destination).collect()
+        let matched = bindings.filter(is_match);
+        matched.map(|binding| &binding.destination).collect()
     }
 }
 
@@ -186,17 +189,18 @@ fn exchange_of(publish: &Publish) -> &str {
 }
 
 impl Binding {
-    fn finds_headers(&self, properties: Option<&Properties>) -> bool {
+    fn matches_headers(&self, properties: Option<&MessageProperties>) -> bool {
         let headers = properties.map_or(&[][..], |properties| &properties.headers);
         let mut conditions = self.headers.iter();
-        match self.matching {
-            Match::All => conditions.all(|condition| condition.holds(headers)),
-            Match::Any => conditions.any(|condition| condition.holds(headers)),
+        match self.header_match {
+            HeaderMatch::All => conditions.all(|condition| condition.matches(headers)),
+            HeaderMatch::Any => conditions.any(|condition| condition.matches(headers)),
         }
     }
 
-    /// The greatest of as many numbers as it has weight: they depend on the key and the destination alone.
-    fn draw(&self, key: &Text) -> Option<u64> {
+    /// Returns this binding's rendezvous hashing score for `key`: the maximum of `weight` hashes of the key and the
+    /// destination.
+    fn rendezvous_score(&self, key: &Text) -> Option<u64> {
         let draws = 0..self.weight;
         draws
             .map(|draw| digest(&(key, &self.destination, draw)).hash)
@@ -210,10 +214,10 @@ mod tests {
 
     use super::*;
 
-    fn exchange(name: &str, of_type: ExchangeType) -> Exchange {
+    fn exchange(name: &str, exchange_type: ExchangeType) -> Exchange {
         Exchange {
             name: name.into(),
-            of_type,
+            exchange_type,
             alternate: None,
             publishers: Vec::new(),
         }
@@ -225,33 +229,33 @@ mod tests {
             destination: destination.into(),
             key: key.into(),
             headers: Vec::new(),
-            matching: Match::All,
+            header_match: HeaderMatch::All,
             weight: 1,
         }
     }
 
-    /// Queues a, b and c, the exchange x of this type, and these bindings.
-    fn routes(of_type: ExchangeType, bindings: Vec<Binding>) -> Routes {
-        Routes {
+    /// Returns a routing table with the queues `a`, `b` and `c`, an exchange `x` of the given type, and `bindings`.
+    fn routes(exchange_type: ExchangeType, bindings: Vec<Binding>) -> RoutingTable {
+        RoutingTable {
             queues: ["a", "b", "c"].map(Text::from).to_vec(),
-            exchanges: vec![exchange("x", of_type)],
+            exchanges: vec![exchange("x", exchange_type)],
             bindings,
         }
     }
 
     fn publish(to: &str, key: &str, headers: &[&str]) -> Publish {
         Publish {
-            properties: Some(Arc::new(Properties {
+            properties: Some(Arc::new(MessageProperties {
                 exchange: to.into(),
                 headers: headers.iter().map(|header| Text::from(*header)).collect(),
-                ..Properties::default()
+                ..MessageProperties::default()
             })),
-            ..Publish::about(key)
+            ..Publish::with_key(key)
         }
     }
 
-    /// The names of the queues, one after the other; `-` if there is no such exchange.
-    fn found(routes: &Routes, publish: &Publish) -> alloc::string::String {
+    /// Returns the concatenated names of the destination queues, or `-` if the exchange does not exist.
+    fn routed_queues(routes: &RoutingTable, publish: &Publish) -> alloc::string::String {
         let Some(queues) = routes.route(publish) else {
             return "-".into();
         };
@@ -260,15 +264,15 @@ mod tests {
     }
 
     #[test]
-    fn the_default_exchange_knows_queues_by_their_names() {
+    fn default_exchange_routes_by_queue_name() {
         let routes = routes(ExchangeType::Direct, Vec::new());
-        assert_eq!(found(&routes, &Publish::about("b")), "b");
-        assert_eq!(found(&routes, &Publish::about("d")), "");
-        assert_eq!(found(&routes, &publish("y", "b", &[])), "-");
+        assert_eq!(routed_queues(&routes, &Publish::with_key("b")), "b");
+        assert_eq!(routed_queues(&routes, &Publish::with_key("d")), "");
+        assert_eq!(routed_queues(&routes, &publish("y", "b", &[])), "-");
     }
 
     #[test]
-    fn each_type_goes_by_something_else() {
+    fn direct_topic_and_fanout_routing() {
         use ExchangeType::{Direct, Fanout, Topic};
         let bindings = || {
             vec![
@@ -278,7 +282,7 @@ mod tests {
                 binding("x", "eu.#", "c"),
             ]
         };
-        for (of_type, key, queues) in [
+        for (exchange_type, key, queues) in [
             (Direct, "eu.fr", "a"),
             (Direct, "eu.*", "b"),
             (Topic, "eu.fr", "abc"),
@@ -286,60 +290,67 @@ mod tests {
             (Topic, "eu", "c"),
             (Fanout, "us", "abc"),
         ] {
-            let found = found(&routes(of_type, bindings()), &publish("x", key, &[]));
-            assert_eq!(found, queues, "{of_type:?} {key}");
+            let actual = routed_queues(&routes(exchange_type, bindings()), &publish("x", key, &[]));
+            assert_eq!(actual, queues, "{exchange_type:?} {key}");
         }
     }
 
     #[test]
-    fn headers_are_needed_all_or_any() {
-        let wants = |matching, queue| Binding {
+    fn headers_exchange_matches_all_or_any() {
+        let is_match = |header_match, queue| Binding {
             headers: ["pdf", "urgent"]
                 .into_iter()
-                .filter_map(Condition::parse)
+                .filter_map(HeaderCondition::parse)
                 .collect(),
-            matching,
+            header_match,
             ..binding("x", "", queue)
         };
-        let bindings = vec![wants(Match::All, "a"), wants(Match::Any, "b")];
+        let bindings = vec![
+            is_match(HeaderMatch::All, "a"),
+            is_match(HeaderMatch::Any, "b"),
+        ];
         let routes = routes(ExchangeType::Headers, bindings);
-        let of = |headers: &[&str]| found(&routes, &publish("x", "", headers));
+        let of = |headers: &[&str]| routed_queues(&routes, &publish("x", "", headers));
         assert_eq!(of(&["pdf", "large", "urgent"]), "ab");
         assert_eq!(of(&["pdf"]), "b");
         assert_eq!(of(&[]), "");
     }
 
-    /// Each key has one queue; shares are as the weights; a queue that goes takes only its own keys along.
+    /// Each key maps to one queue, the shares are proportional to the weights, and removing a queue remaps only that
+    /// queue's keys.
     #[test]
-    fn hashed_keys_stay_where_they_are() {
+    fn consistent_hashing_is_weighted_and_stable() {
         let mut bindings = ["a", "b", "c"]
             .map(|queue| binding("x", "", queue))
             .to_vec();
         bindings[2].weight = 2;
         let all = routes(ExchangeType::ConsistentHash, bindings.clone());
         let two = routes(ExchangeType::ConsistentHash, bindings[..2].to_vec());
-        let mut of_c = 0;
+        let mut keys_in_c = 0;
         for key in 0..1000 {
             let publish = publish("x", &alloc::format!("user {key}"), &[]);
-            match found(&all, &publish).as_str() {
-                "c" => of_c += 1,
-                queue => assert_eq!(found(&two, &publish), queue),
+            match routed_queues(&all, &publish).as_str() {
+                "c" => keys_in_c += 1,
+                queue => assert_eq!(routed_queues(&two, &publish), queue),
             }
         }
-        assert!((450..550).contains(&of_c), "{of_c} of 1000, not a half");
+        assert!(
+            (450..550).contains(&keys_in_c),
+            "expected about half of 1000 keys, got {keys_in_c}"
+        );
     }
 
     #[test]
-    fn an_exchange_can_be_for_some_publishers() {
+    fn exchange_can_restrict_publishers() {
         let mut routes = routes(ExchangeType::Fanout, vec![binding("x", "", "a")]);
-        let may = |routes: &Routes, to| routes.allow(NodeId(4), &publish(to, "", &[]));
+        let may = |routes: &RoutingTable, to| routes.may_publish(NodeId(4), &publish(to, "", &[]));
         assert!(may(&routes, "x"));
         routes.exchanges[0].publishers = vec![NodeId(3)];
         assert!(!may(&routes, "x") && may(&routes, ""));
     }
 
     #[test]
-    fn exchanges_pass_on_to_exchanges_and_cycles_end() {
+    fn exchange_to_exchange_routing_terminates_on_cycles() {
         let mut routes = routes(
             ExchangeType::Direct,
             vec![
@@ -353,11 +364,11 @@ mod tests {
         routes
             .exchanges
             .push(exchange("rest", ExchangeType::Fanout));
-        assert_eq!(found(&routes, &publish("x", "k", &[])), "a");
-        assert_eq!(found(&routes, &publish("x", "other", &[])), "");
+        assert_eq!(routed_queues(&routes, &publish("x", "k", &[])), "a");
+        assert_eq!(routed_queues(&routes, &publish("x", "other", &[])), "");
         routes.exchanges[0].alternate = Some("rest".into());
-        assert_eq!(found(&routes, &publish("x", "other", &[])), "c");
-        let back = routes.route_to(&"y".into(), &Publish::about("k"));
+        assert_eq!(routed_queues(&routes, &publish("x", "other", &[])), "c");
+        let back = routes.route_to(&"y".into(), &Publish::with_key("k"));
         assert_eq!(back, BTreeSet::from([0]));
     }
 }

@@ -1,8 +1,9 @@
-//! The fields of a message: what it says in its headers, and what that means to consumers.
+//! Message fields, and the fields that consumers require or are allowed to see.
 //!
-//! Source: Fowler 2017 ("What do you mean by event-driven?"), event-carried state transfer. The header `total=120` is the field `total`. The
-//! publisher alone decides what a message says, and all of it goes to whoever reads a queue that the message comes to. So a consumer may
-//! learn what is not for it, and may need what one day is no longer said.
+//! Source: Fowler 2017 ("What do you mean by event-driven?"), on event-carried state transfer. The header `total=120`
+//! defines the field `total`. The publisher alone chooses the fields of a message, and every consumer of the message
+//! receives all of them. A consumer may therefore see data that it is not entitled to, or depend on a field that the
+//! publisher later removes.
 
 use alloc::vec::Vec;
 
@@ -10,29 +11,31 @@ use sim_core::kernel::text::Text;
 
 use crate::messaging::{Publish, split_header};
 
-/// What the consumers of a queue have to do with the fields of messages.
+/// The message fields that the consumers of a queue require and are allowed to see.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct FieldUse {
-    /// They cannot process a message without these.
-    pub needs: Vec<Text>,
-    /// They have a right to know these, and no others; `None`: all.
-    pub may_know: Option<Vec<Text>>,
+pub struct FieldPolicy {
+    /// Fields without which a message cannot be processed.
+    pub required: Vec<Text>,
+    /// The only fields that the consumers are allowed to see. `None` allows all fields.
+    pub allowed: Option<Vec<Text>>,
 }
 
-impl FieldUse {
-    /// Does a message lack a field that they need?
+impl FieldPolicy {
+    /// Returns `true` if the message lacks a required field.
     #[must_use]
-    pub fn is_missing(&self, publish: &Publish) -> bool {
-        let mut needs = self.needs.iter();
-        !needs.all(|need| fields(publish).any(|field| field == need.as_str()))
+    pub fn lacks_required(&self, publish: &Publish) -> bool {
+        let mut required = self.required.iter();
+        !required.all(|need| fields(publish).any(|field| field == need.as_str()))
     }
 
-    /// The first field of a message that they have no right to know.
+    /// Returns the first field of the message that the consumers are not allowed to see.
     #[must_use]
-    pub fn forbidden(&self, publish: &Publish) -> Option<Text> {
-        let may_know = self.may_know.as_ref()?;
-        let may = |field: &&str| may_know.iter().any(|known| known.as_str() == *field);
-        fields(publish).find(|field| !may(field)).map(Text::from)
+    pub fn first_forbidden(&self, publish: &Publish) -> Option<Text> {
+        let allowed = self.allowed.as_ref()?;
+        let is_allowed = |field: &&str| allowed.iter().any(|known| known.as_str() == *field);
+        fields(publish)
+            .find(|field| !is_allowed(field))
+            .map(Text::from)
     }
 }
 

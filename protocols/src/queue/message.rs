@@ -1,82 +1,83 @@
-//! The messages between broker and consumers.
+//! Messages between a queue broker and its consumers.
 
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::either::Either;
 
-use super::mirror::Mirroring;
-use crate::messaging::{Handover, MessageId, Publish};
+use super::mirror::MirrorMessage;
+use crate::messaging::{MessageId, ProducerMessage, Publish};
 
-/// What travels: between producers and broker, and between broker and consumers.
-pub type Message = Either<Handover, Delivering>;
+/// Any message in a queue cluster.
+pub type Message = Either<ProducerMessage, ConsumerMessage>;
 
-/// What broker and consumers say to each other.
+/// A message between a broker and a consumer, or between a broker and its mirror.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Delivering {
-    /// The broker to a consumer: process this.
+pub enum ConsumerMessage {
+    /// Broker to consumer: delivers a message.
     Deliver(Delivery),
-    /// A consumer to the broker: the message in this place is done.
+    /// Consumer to broker: acknowledges a message.
     Ack {
-        /// Its place in the queue.
-        place: u64,
-        /// Its name.
+        /// Offset of the message in the broker's store.
+        offset: u64,
+        /// Message ID.
         id: MessageId,
     },
-    /// A consumer to the broker: it could not be processed.
+    /// Consumer to broker: processing failed.
     Nack {
-        /// Its place in the queue.
-        place: u64,
-        /// Its name.
+        /// Offset of the message in the broker's store.
+        offset: u64,
+        /// Message ID.
         id: MessageId,
     },
-    /// A consumer to the broker: I have it. Sent if producers wait for that.
+    /// Consumer to broker: a delivery receipt. Sent only if producers wait for delivery.
     Received {
-        /// Its place in the queue.
-        place: u64,
-        /// Its name.
+        /// Offset of the message in the broker's store.
+        offset: u64,
+        /// Message ID.
         id: MessageId,
     },
-    /// The broker to a consumer: are you there?
+    /// Broker to consumer: a heartbeat request.
     Heartbeat,
-    /// A consumer to the broker: yes, in this life.
+    /// Consumer to broker: a heartbeat response with the consumer's incarnation.
     Alive(u32),
-    /// Between two brokers with the same queues.
-    Mirror(Mirroring),
-    /// A consumer to the broker: is there a message for me?
+    /// A message between the primary and its mirror.
+    Mirror(MirrorMessage),
+    /// Consumer to broker: polls for a message.
     Ask {
-        /// In which life it asks.
-        life: u32,
-        /// The number of the question in that life.
+        /// The consumer's incarnation.
+        incarnation: u32,
+        /// Sequence number of the poll within the incarnation.
         number: u32,
     },
-    /// The broker to a consumer: there is none.
+    /// Broker to consumer: no message is available.
     Empty,
-    /// The broker to a consumer: you may not read this queue.
+    /// Broker to consumer: the consumer may not read this queue.
     Forbidden,
 }
 
-/// A message on its way to a consumer.
+/// One delivery of a message to a consumer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Delivery {
-    /// In which life the broker sends it.
+    /// The broker's incarnation.
     pub incarnation: u32,
-    /// The number of the delivery among those to this consumer in that life, from 0: the network may bring it twice.
-    pub tag: u32,
-    /// Its place in the queue.
-    pub place: u64,
-    /// Its name.
+    /// Delivery tag, which lets the consumer detect network duplicates. Tags start at 0 for each consumer and broker
+    /// incarnation.
+    pub delivery_tag: u32,
+    /// Offset of the message in the broker's store.
+    pub offset: u64,
+    /// Message ID.
     pub id: MessageId,
-    /// Which attempt to process it this is, from 1.
+    /// Processing attempt number, starting at 1.
     pub attempt: u32,
-    /// What is to be processed.
+    /// Message content.
     pub publish: Publish,
 }
 
-impl fmt::Display for Delivering {
+impl fmt::Display for ConsumerMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Delivering::Deliver(delivery) => {
+            ConsumerMessage::Deliver(delivery) => {
                 let Delivery { id, attempt, .. } = delivery;
                 write!(f, "Deliver{{{id}")?;
                 if *attempt > 1 {
@@ -84,15 +85,15 @@ impl fmt::Display for Delivering {
                 }
                 f.write_str("}")
             }
-            Delivering::Ack { id, .. } => write!(f, "Ack{{{id}}}"),
-            Delivering::Nack { id, .. } => write!(f, "Nack{{{id}}}"),
-            Delivering::Received { id, .. } => write!(f, "Received{{{id}}}"),
-            Delivering::Heartbeat => f.write_str("Heartbeat"),
-            Delivering::Alive(_) => f.write_str("Alive"),
-            Delivering::Mirror(msg) => msg.fmt(f),
-            Delivering::Ask { .. } => f.write_str("Ask"),
-            Delivering::Empty => f.write_str("Empty"),
-            Delivering::Forbidden => f.write_str("Forbidden"),
+            ConsumerMessage::Ack { id, .. } => write!(f, "Ack{{{id}}}"),
+            ConsumerMessage::Nack { id, .. } => write!(f, "Nack{{{id}}}"),
+            ConsumerMessage::Received { id, .. } => write!(f, "Received{{{id}}}"),
+            ConsumerMessage::Heartbeat => f.write_str("Heartbeat"),
+            ConsumerMessage::Alive(_) => f.write_str("Alive"),
+            ConsumerMessage::Mirror(msg) => msg.fmt(f),
+            ConsumerMessage::Ask { .. } => f.write_str("Ask"),
+            ConsumerMessage::Empty => f.write_str("Empty"),
+            ConsumerMessage::Forbidden => f.write_str("Forbidden"),
         }
     }
 }

@@ -1,51 +1,51 @@
-//! What a broker and its mirror say to each other.
+//! Messages and settings for queue mirroring.
 
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use super::store::Change;
+use super::store::QueueChange;
 
-/// The messages between the two.
+/// A message between the primary broker and its mirror.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Mirroring {
-    /// To the mirror: change this, too.
+pub enum MirrorMessage {
+    /// Primary to mirror: replicates one change.
     Copy {
-        /// How many changes there were before.
+        /// Sequence number of the change, starting at 0.
         number: u64,
-        /// The change.
-        change: Change,
+        /// Change to apply.
+        change: QueueChange,
     },
-    /// To the first broker: so many changes are made here, too.
+    /// Mirror to primary: the number of changes that the mirror has applied.
     Copied(u64),
-    /// To the first broker: are you there?
+    /// Mirror to primary: a ping.
     Ask,
-    /// To the mirror: yes.
+    /// Primary to mirror: the response to a ping.
     Here,
-    /// To the first broker: you were gone, and the queues are mine.
+    /// Mirror to primary: the mirror has taken over, so the primary must step down.
     TakenOver,
 }
 
-impl fmt::Display for Mirroring {
+impl fmt::Display for MirrorMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Mirroring::Copy { change, .. } => write!(f, "Copy{{{change}}}"),
-            Mirroring::Copied(number) => write!(f, "Copied{{{number}}}"),
-            Mirroring::Ask => f.write_str("Ask"),
-            Mirroring::Here => f.write_str("Here"),
-            Mirroring::TakenOver => f.write_str("TakenOver"),
+            MirrorMessage::Copy { change, .. } => write!(f, "Copy{{{change}}}"),
+            MirrorMessage::Copied(number) => write!(f, "Copied{{{number}}}"),
+            MirrorMessage::Ask => f.write_str("Ask"),
+            MirrorMessage::Here => f.write_str("Here"),
+            MirrorMessage::TakenOver => f.write_str("TakenOver"),
         }
     }
 }
 
-/// Two brokers that have the same queues.
+/// The settings of a primary broker and its mirror.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Pair {
-    /// Who has the queues at first.
-    pub first: NodeId,
-    /// Who has a copy of them, and takes over.
+pub struct MirrorSettings {
+    /// Broker that initially serves the queues.
+    pub primary: NodeId,
+    /// Broker that replicates the queues and takes over on failure.
     pub mirror: NodeId,
-    /// How long either waits for a word of the other before it speaks again.
-    pub retry: Span,
+    /// Interval between retransmissions by the primary, and between pings by the mirror.
+    pub retry_interval: SimDuration,
 }

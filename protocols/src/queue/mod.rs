@@ -1,7 +1,7 @@
-//! A message queue: producers hand messages to a broker, which sees to it that one of its consumers processes each.
+//! A message queue. Producers publish messages to a broker, which ensures that one consumer processes each message.
 //!
-//! Source: the model of AMQP 0-9-1 and of Amazon SQS; Kleppmann 2017, chapter 11. Without failures a message costs 4 messages on the
-//! network: publish, confirm, deliver, acknowledge.
+//! Source: the models of AMQP 0-9-1 and Amazon SQS; Kleppmann 2017, chapter 11. Without failures, each message costs 4
+//! network messages: publish, confirm, deliver and acknowledge.
 
 mod broker;
 mod consumer;
@@ -9,21 +9,23 @@ mod exchange;
 mod fields;
 mod message;
 mod mirror;
+mod queue_state;
 mod settings;
 mod store;
 #[cfg(test)]
 mod tests;
-mod waiting;
 
-pub use crate::messaging::Unknown;
-pub use abstractions::messaging::Condition;
+pub use crate::messaging::UnknownVersionPolicy;
+pub use abstractions::messaging::HeaderCondition;
 pub use broker::{Broker, BrokerTimer};
 pub use consumer::{
-    Acknowledge, Consumer, ConsumerSettings, ConsumerTimer, Inbox, Polling, Processed,
+    AckMode, Consumer, ConsumerSettings, ConsumerTimer, Inbox, InboxEntry, PollSettings,
 };
-pub use exchange::{Binding, Exchange, ExchangeType, Match, Routes};
-pub use fields::FieldUse;
-pub use message::{Delivering, Delivery, Message};
-pub use mirror::{Mirroring, Pair};
-pub use settings::{BrokerSettings, Limit, Order, Overflow, QueueSettings, Waits};
-pub use store::{Change, Store, Stored};
+pub use exchange::{Binding, Exchange, ExchangeType, HeaderMatch, RoutingTable};
+pub use fields::FieldPolicy;
+pub use message::{ConsumerMessage, Delivery, Message};
+pub use mirror::{MirrorMessage, MirrorSettings};
+pub use settings::{
+    BrokerSettings, ConfirmMode, Overflow, QueueLimit, QueueOrdering, QueueSettings,
+};
+pub use store::{QueueChange, QueueStore, StoredMessage};

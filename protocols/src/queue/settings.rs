@@ -1,124 +1,127 @@
-//! What can be chosen of a broker and its queues.
+//! The settings of a broker and its queues.
 
 use alloc::vec::Vec;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::text::Text;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
-use super::exchange::Routes;
-use super::mirror::Pair;
+use super::exchange::RoutingTable;
+use super::mirror::MirrorSettings;
 use crate::messaging::Durability;
 
-/// Which messages stay in order: the next one is delivered when the one before is done.
+/// The ordering guarantee of a queue. An ordered message is delivered only after its predecessor has left the queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Order {
-    /// None: as many as there are consumers are processed at once.
+pub enum QueueOrdering {
+    /// No ordering. All consumers can process messages concurrently.
     Off,
-    /// Those with the same key.
+    /// Messages with the same key are ordered.
     ByKey,
-    /// All of them.
+    /// All messages are ordered.
     Total,
 }
 
-/// What becomes of a new message if the queue is full.
+/// The behavior of a full queue when a new message arrives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Overflow {
-    /// It is refused.
+    /// The broker rejects the new message (`reject-publish`).
     Reject,
-    /// The oldest one that waits makes room for it.
+    /// The broker drops the oldest undelivered messages (`drop-head`).
     DropOldest,
 }
 
-/// How much a queue holds, those messages included that are being processed; `None`: any number.
+/// The capacity of a queue. Unacknowledged messages count toward it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Limit {
-    /// Messages.
+pub struct QueueLimit {
+    /// Maximum number of messages. `None` means unlimited.
     pub messages: Option<u32>,
-    /// Bytes of its messages.
+    /// Maximum total size of the messages, in bytes. `None` means unlimited.
     pub bytes: Option<u64>,
 }
 
-/// What a producer waits for before it takes a message for handed over.
+/// The point at which a publish counts as complete for the producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Waits {
-    /// Nothing: it sends each message once (asynchronous communication).
+pub enum ConfirmMode {
+    /// Immediately. The producer sends each message once (asynchronous communication).
     No,
-    /// The broker answers for the message.
+    /// After the broker has taken responsibility for the message.
     UntilAccepted,
-    /// A consumer has it.
+    /// After a consumer has received the message.
     UntilDelivered,
-    /// A consumer has processed it.
+    /// After a consumer has processed the message.
     UntilProcessed,
 }
 
-/// The settings of a broker; most hold for each of its queues.
+/// The settings of a broker. Most of them apply to each of its queues.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct BrokerSettings {
-    /// Its queues.
+    /// Per-queue settings.
     pub queues: Vec<QueueSettings>,
-    /// How messages find them, in the order in which they are there; `None`: there is one queue, for all messages.
-    pub routes: Option<Routes>,
-    /// What it means that a message is accepted.
+    /// Routing table, which lists the queues in the same order as `queues`. If `None`, a single queue receives all
+    /// messages.
+    pub routes: Option<RoutingTable>,
+    /// Durability of an accepted message.
     pub durability: Durability,
-    /// How long changes wait to be written together; `None`: each is written at once, or never if messages are in memory.
-    pub flush: Option<Span>,
-    /// The other one of two brokers with the same queues.
-    pub mirror: Option<Pair>,
-    /// Messages are passed on, and not kept.
+    /// Time for which changes are buffered and then written together (group commit). If `None`, each change is written
+    /// immediately, or never if the queues are in memory.
+    pub flush_interval: Option<SimDuration>,
+    /// Mirroring settings, if the broker is one of a mirrored pair.
+    pub mirror: Option<MirrorSettings>,
+    /// Whether to forward messages without storing them.
     pub transient: bool,
-    /// When a producer gets its answer.
-    pub waits: Waits,
-    /// How often consumers with messages are asked whether they are there; `None`: never.
-    pub heartbeat: Option<Span>,
-    /// How long a consumer may take before its message is delivered again, on the broker's monotonic clock.
-    pub visibility: Span,
-    /// A message whose attempts have failed so often is a dead letter; `None`: it is tried for ever.
-    pub attempts: Option<u32>,
-    /// A copy that a producer sends again is not taken for another message.
+    /// Point at which the broker confirms a message.
+    pub confirm_mode: ConfirmMode,
+    /// Interval between heartbeats to consumers that hold messages. `None` disables heartbeats.
+    pub heartbeat_interval: Option<SimDuration>,
+    /// Time after which an unacknowledged message is redelivered, on the broker's monotonic clock.
+    pub visibility_timeout: SimDuration,
+    /// Number of failed attempts after which a message is dead-lettered. `None` means unlimited.
+    pub max_attempts: Option<u32>,
+    /// Whether to deduplicate messages that a producer retransmits.
     pub idempotent: bool,
-    /// A message of more bytes is refused; `None`: none is too large.
-    pub size_max: Option<u64>,
-    /// How many messages a consumer may have at once; `None`: any number.
+    /// Maximum message size, in bytes. Larger messages are rejected. `None` means unlimited.
+    pub max_message_size: Option<u64>,
+    /// Maximum number of unacknowledged messages per consumer. `None` means unlimited.
     pub prefetch: Option<u32>,
-    /// Consumers ask for each message, and the broker waits for one so long before it says that there is none; `None`: it sends them
-    /// messages by itself.
-    pub polls: Option<Span>,
-    /// How much a queue holds.
-    pub limit: Limit,
-    /// What becomes of one more.
+    /// Time for which the broker holds a poll before it responds that no message is available. If `None`, consumers do
+    /// not poll and the broker pushes messages.
+    pub poll_wait: Option<SimDuration>,
+    /// Default capacity of each queue.
+    pub limit: QueueLimit,
+    /// Behavior of a full queue.
     pub overflow: Overflow,
-    /// Which messages stay in order.
-    pub order: Order,
+    /// Ordering guarantee.
+    pub order: QueueOrdering,
 }
 
 /// The settings of one queue.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct QueueSettings {
-    /// Who processes its messages.
+    /// Consumers of the queue.
     pub consumers: Vec<NodeId>,
-    /// Who would, and may not.
-    pub refused: Vec<NodeId>,
-    /// How long a message may wait, on the broker's wall clock; `None`: for ever.
-    pub ttl: Option<Span>,
-    /// The producer that is its only consumer, if it has replies.
+    /// Consumers that try to read the queue but lack permission.
+    pub denied_consumers: Vec<NodeId>,
+    /// Time to live of a message, on the broker's wall clock. If `None`, messages never expire.
+    pub ttl: Option<SimDuration>,
+    /// For a reply queue, the producer that is its only consumer.
     pub requester: Option<NodeId>,
-    /// The queue or the exchange that gets what leaves this one unprocessed.
-    pub dead_letters: Option<Text>,
-    /// Who may publish to it through the default exchange; nobody: all may.
+    /// Queue or exchange that receives this queue's dead letters.
+    pub dead_letter_target: Option<Text>,
+    /// Producers that may publish to this queue through the default exchange. If empty, all may publish.
     pub publishers: Vec<NodeId>,
-    /// How much it holds, if that is not as everywhere.
-    pub limit: Option<Limit>,
-    /// How often a message is tried, if that is not as everywhere.
-    pub attempts: Option<u32>,
-    /// How long a consumer may take, if that is not as everywhere.
-    pub visibility: Option<Span>,
+    /// Capacity. Overrides the broker's default.
+    pub limit: Option<QueueLimit>,
+    /// Maximum number of attempts per message. Overrides the broker's default.
+    pub max_attempts: Option<u32>,
+    /// Visibility timeout. Overrides the broker's default.
+    pub visibility_timeout: Option<SimDuration>,
 }
 
 impl QueueSettings {
-    /// Does what comes here stay here?
+    /// Returns `true` if messages never move on from this queue: it has no consumers and does not dead-letter expired
+    /// messages.
     #[must_use]
-    pub fn is_last(&self) -> bool {
-        self.consumers.is_empty() && (self.ttl.is_none() || self.dead_letters.is_none())
+    pub fn is_terminal(&self) -> bool {
+        self.consumers.is_empty() && (self.ttl.is_none() || self.dead_letter_target.is_none())
     }
 }

@@ -1,4 +1,6 @@
-//! What a broker keeps of its queue, in memory and on its disk.
+//! The message store of a queue broker, in memory and on disk.
+//!
+//! The store gives each enqueued message an offset. Offsets increase in arrival order across all queues of the broker.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -6,221 +8,226 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::summary::counted;
+use sim_core::kernel::summary::pluralize;
 
-use crate::messaging::{MessageId, Producing, Publish};
-use crate::seen::Seen;
+use crate::messaging::{MessageId, ProducerId, Publish};
+use crate::seen::SeenSet;
 
-/// A message in the queue.
+/// A message in a queue.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Stored {
-    /// Its name.
+pub struct StoredMessage {
+    /// Message ID.
     pub id: MessageId,
-    /// What is to be processed.
+    /// Message content.
     pub publish: Publish,
-    /// When it expires, on the broker's wall clock.
-    pub until: Option<LocalTime>,
-    /// How many attempts to process it have failed.
+    /// Expiry time, on the broker's wall clock.
+    pub expires_at: Option<LocalTime>,
+    /// Number of failed processing attempts.
     pub failures: u32,
 }
 
-/// The queue and its dead letters.
+/// The messages and dead letters of a broker's queues.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Store {
-    /// Messages that wait or are being processed, in the order in which they came.
-    pub messages: BTreeMap<u64, Stored>,
-    /// The dead-letter queue.
-    pub dead_letters: BTreeMap<u64, Stored>,
-    /// When consumers may have messages that wait for a time of their own, on the broker's wall clock.
-    pub due: BTreeMap<u64, LocalTime>,
-    /// From which queue messages came that had left it unprocessed, and lie in a queue for such messages now.
-    pub sources: BTreeMap<u64, u8>,
-    /// Events of transactions that have not ended, with their names in the queues that they are for.
+pub struct QueueStore {
+    /// Undelivered and unacknowledged messages, by offset.
+    pub messages: BTreeMap<u64, StoredMessage>,
+    /// The built-in dead-letter queue, by original offset.
+    pub dead_letters: BTreeMap<u64, StoredMessage>,
+    /// Earliest delivery time of each delayed message, on the broker's wall clock.
+    pub deliver_at: BTreeMap<u64, LocalTime>,
+    /// Number of the source queue of each message that was moved from another queue.
+    pub source_queues: BTreeMap<u64, u8>,
+    /// Events of prepared transactions, with the IDs of their copies in the destination queues.
     pub prepared: BTreeMap<MessageId, (Vec<MessageId>, Publish)>,
-    /// The mirror has the queues, and not the first broker.
+    /// Whether this broker is a mirror that has taken over from the primary.
     pub has_taken_over: bool,
-    changes: u64,
-    next: u64,
-    accepted: Seen<Producing>,
+    change_count: u64,
+    next_offset: u64,
+    accepted: SeenSet<ProducerId>,
 }
 
-/// What changes in it. A message is named by its place.
+/// A change to the store. Changes identify existing messages by offset.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Change {
-    /// A message comes in, at the end.
-    Accepted(Stored),
-    /// It was processed, or is dropped.
+pub enum QueueChange {
+    /// A message was enqueued.
+    Accepted(StoredMessage),
+    /// A message was processed or dropped.
     Removed(u64),
-    /// An attempt to process it has failed.
+    /// A processing attempt failed.
     Failed(u64),
-    /// The last attempt has failed.
+    /// The last allowed attempt failed, and the message moved to the built-in dead-letter queue.
     DeadLettered(u64),
-    /// Dead letters come back, at the end.
+    /// Dead letters were requeued at the tail.
     Replayed {
-        /// Who asks for it, by the name of the demand.
+        /// ID of the replay request.
         id: MessageId,
-        /// Their places among the dead letters.
+        /// Offsets of the dead letters.
         letters: Vec<u64>,
-        /// When they expire.
-        until: Option<LocalTime>,
+        /// New expiry time.
+        expires_at: Option<LocalTime>,
     },
-    /// It leaves its queue unprocessed, and goes to others.
+    /// A message moved from its queue to other queues.
     PassedOn {
-        /// Its place.
-        place: u64,
-        /// The numbers of the queues, and when it expires there.
+        /// Offset of the message.
+        offset: u64,
+        /// Number of each destination queue, and the message's expiry time there.
         queues: Vec<(u8, Option<LocalTime>)>,
     },
-    /// A message comes in, at the end, and consumers may have it from this time on.
-    Delayed(Stored, LocalTime),
-    /// Several changes, written at once.
-    Block(Vec<Change>),
-    /// A mirror has the queues from now on.
+    /// A message was enqueued and becomes deliverable at the given time.
+    Delayed(StoredMessage, LocalTime),
+    /// Several changes in one atomic write.
+    Block(Vec<QueueChange>),
+    /// The mirror took over the queues.
     TakenOver,
-    /// It has voted to commit a transaction.
+    /// The broker voted to commit a transaction.
     Prepared {
-        /// The name of its event, and of the transaction.
+        /// Event ID, which also identifies the transaction.
         id: MessageId,
-        /// The names of the event in the queues that it is for.
+        /// IDs of the event's copies in the destination queues.
         copies: Vec<MessageId>,
-        /// The event.
+        /// Event content.
         event: Publish,
     },
-    /// A transaction has ended. If it was committed its event is in the queues.
+    /// A transaction finished. If it committed, its event has been enqueued.
     Ended(MessageId),
 }
 
-impl fmt::Display for Change {
+impl fmt::Display for QueueChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Change::Accepted(stored) => write!(f, "{} accepted", stored.id),
-            Change::Removed(place) => write!(f, "message {place} removed"),
-            Change::Failed(place) => write!(f, "message {place} failed"),
-            Change::DeadLettered(place) => write!(f, "message {place} is a dead letter"),
-            Change::Replayed { letters, .. } => {
+            QueueChange::Accepted(stored) => write!(f, "{} accepted", stored.id),
+            QueueChange::Removed(offset) => write!(f, "message {offset} removed"),
+            QueueChange::Failed(offset) => write!(f, "message {offset} failed"),
+            QueueChange::DeadLettered(offset) => write!(f, "message {offset} is a dead letter"),
+            QueueChange::Replayed { letters, .. } => {
                 write!(
                     f,
                     "{} replayed",
-                    counted(letters.len() as u64, "dead letter")
+                    pluralize(letters.len() as u64, "dead letter")
                 )
             }
-            Change::PassedOn { place, .. } => write!(f, "message {place} passed on"),
-            Change::Delayed(stored, _) => write!(f, "{} accepted for later", stored.id),
-            Change::Block(changes) => f.write_str(&counted(changes.len() as u64, "change")),
-            Change::TakenOver => f.write_str("taken over"),
-            Change::Prepared { id, .. } => write!(f, "{id} prepared"),
-            Change::Ended(id) => write!(f, "transaction {id} ended"),
+            QueueChange::PassedOn { offset, .. } => write!(f, "message {offset} passed on"),
+            QueueChange::Delayed(stored, _) => write!(f, "{} accepted for later", stored.id),
+            QueueChange::Block(changes) => f.write_str(&pluralize(changes.len() as u64, "change")),
+            QueueChange::TakenOver => f.write_str("taken over"),
+            QueueChange::Prepared { id, .. } => write!(f, "{id} prepared"),
+            QueueChange::Ended(id) => write!(f, "transaction {id} ended"),
         }
     }
 }
 
-impl Store {
-    /// Has it ever taken this message? Producers send again what was not confirmed.
+impl QueueStore {
+    /// Returns `true` if this message was ever accepted. The broker uses this to detect retransmissions.
     #[must_use]
-    pub fn knows(&self, id: MessageId) -> bool {
-        self.accepted.contains_from(id.producer, id.number)
+    pub fn has_accepted(&self, id: MessageId) -> bool {
+        self.accepted.contains_from(id.producer, id.seq)
     }
 
-    /// The places of the dead letters from this one on.
+    /// Returns the offsets of the dead letters at or after `from`.
     pub fn dead_letters_from(&self, from: u64) -> impl Iterator<Item = u64> + '_ {
-        self.dead_letters.range(from..).map(|(place, _)| *place)
+        self.dead_letters.range(from..).map(|(offset, _)| *offset)
     }
 
-    /// How many changes there have been.
+    /// Returns the number of changes applied so far.
     #[must_use]
-    pub const fn changes(&self) -> u64 {
-        self.changes
+    pub const fn change_count(&self) -> u64 {
+        self.change_count
     }
 
-    /// The place of the next message that comes in.
+    /// Returns the offset that the next message will get.
     #[must_use]
-    pub const fn end(&self) -> u64 {
-        self.next
+    pub const fn next_offset(&self) -> u64 {
+        self.next_offset
     }
 }
 
-impl Store {
-    fn accept(&mut self, stored: Stored) {
+impl QueueStore {
+    fn accept(&mut self, stored: StoredMessage) {
         let id = stored.id;
-        self.accepted.insert_from(id.producer, id.number);
-        self.messages.insert(self.next, stored);
-        self.next += 1;
+        self.accepted.insert_from(id.producer, id.seq);
+        self.messages.insert(self.next_offset, stored);
+        self.next_offset += 1;
     }
 }
 
-impl Disk for Store {
-    type Write = Change;
+impl Disk for QueueStore {
+    type Write = QueueChange;
 
-    fn apply(&mut self, change: Change) {
-        self.changes += 1;
-        if let Change::Removed(place)
-        | Change::DeadLettered(place)
-        | Change::PassedOn { place, .. } = &change
+    fn apply(&mut self, change: QueueChange) {
+        self.change_count += 1;
+        if let QueueChange::Removed(offset)
+        | QueueChange::DeadLettered(offset)
+        | QueueChange::PassedOn { offset, .. } = &change
         {
-            self.due.remove(place);
-            self.sources.remove(place);
+            self.deliver_at.remove(offset);
+            self.source_queues.remove(offset);
         }
         match change {
-            Change::Delayed(stored, due) => {
-                self.due.insert(self.next, due);
+            QueueChange::Delayed(stored, due) => {
+                self.deliver_at.insert(self.next_offset, due);
                 self.accept(stored);
             }
-            Change::Block(changes) => {
-                self.changes -= 1;
+            QueueChange::Block(changes) => {
+                self.change_count -= 1;
                 changes.into_iter().for_each(|change| self.apply(change));
             }
-            Change::TakenOver => self.has_taken_over = true,
-            Change::Prepared { id, copies, event } => {
+            QueueChange::TakenOver => self.has_taken_over = true,
+            QueueChange::Prepared { id, copies, event } => {
                 self.prepared.insert(id, (copies, event));
             }
-            Change::Ended(id) => {
+            QueueChange::Ended(id) => {
                 self.prepared.remove(&id);
-                self.accepted.insert_from(id.producer, id.number);
+                self.accepted.insert_from(id.producer, id.seq);
             }
-            Change::Accepted(stored) => self.accept(stored),
-            Change::Removed(place) => {
-                self.messages.remove(&place);
+            QueueChange::Accepted(stored) => self.accept(stored),
+            QueueChange::Removed(offset) => {
+                self.messages.remove(&offset);
             }
-            Change::Failed(place) => {
-                if let Some(stored) = self.messages.get_mut(&place) {
+            QueueChange::Failed(offset) => {
+                if let Some(stored) = self.messages.get_mut(&offset) {
                     stored.failures += 1;
                 }
             }
-            Change::DeadLettered(place) => {
-                if let Some(mut stored) = self.messages.remove(&place) {
+            QueueChange::DeadLettered(offset) => {
+                if let Some(mut stored) = self.messages.remove(&offset) {
                     stored.failures += 1;
-                    self.dead_letters.insert(place, stored);
+                    self.dead_letters.insert(offset, stored);
                 }
             }
-            Change::Replayed { id, letters, until } => {
-                self.accepted.insert_from(id.producer, id.number);
-                for place in letters {
-                    if let Some(letter) = self.dead_letters.remove(&place) {
+            QueueChange::Replayed {
+                id,
+                letters,
+                expires_at,
+            } => {
+                self.accepted.insert_from(id.producer, id.seq);
+                for offset in letters {
+                    if let Some(letter) = self.dead_letters.remove(&offset) {
                         let failures = 0;
-                        let again = Stored {
-                            until,
+                        let requeued = StoredMessage {
+                            expires_at,
                             failures,
                             ..letter
                         };
-                        self.messages.insert(self.next, again);
-                        self.next += 1;
+                        self.messages.insert(self.next_offset, requeued);
+                        self.next_offset += 1;
                     }
                 }
             }
-            Change::PassedOn { place, queues } => {
-                let Some(stored) = self.messages.remove(&place) else {
+            QueueChange::PassedOn { offset, queues } => {
+                let Some(stored) = self.messages.remove(&offset) else {
                     return;
                 };
-                for (queue, until) in queues {
-                    self.sources.insert(self.next, stored.id.producer.queue);
-                    let copy = Stored {
+                for (queue, expires_at) in queues {
+                    self.source_queues
+                        .insert(self.next_offset, stored.id.producer.queue);
+                    let copy = StoredMessage {
                         id: stored.id.in_queue(queue),
-                        until,
+                        expires_at,
                         failures: 0,
                         publish: stored.publish.clone(),
                     };
-                    self.messages.insert(self.next, copy);
-                    self.next += 1;
+                    self.messages.insert(self.next_offset, copy);
+                    self.next_offset += 1;
                 }
             }
         }

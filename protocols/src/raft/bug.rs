@@ -1,50 +1,52 @@
-//! Mistakes that people have made in implementations of Raft, to be made on purpose.
+//! Known bugs from Raft implementations, which a scenario can enable on purpose.
 //!
-//! Most were found in running systems: by Scott et al. (NSDI 2016, "Minimizing faulty executions of distributed systems") and by Tang
-//! et al. (EuroSys 2024, "SandTable"). The code asks for each of them at one place.
+//! Most were found in real systems by Scott et al. (NSDI 2016, "Minimizing faulty executions of distributed systems")
+//! and Tang et al. (EuroSys 2024, "SandTable"). The code checks for each bug in exactly one place.
 
-/// A mistake. Its name says what a process does.
+/// A deliberate bug, named after the faulty behavior.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Bug {
-    /// A candidate counts votes, not voters: if the network delivers a vote twice, it is two. (Scott et al., raft-45)
+    /// A candidate counts votes instead of distinct voters, so a duplicated vote counts twice (Scott et al., raft-45).
     CountsVoterTwice,
-    /// A candidate counts votes for an earlier candidacy of its own. (Scott et al., raft-46)
+    /// A candidate counts votes from its elections in earlier terms (Scott et al., raft-46).
     CountsOldVotes,
-    /// Who wants to lead forgets whom it has voted for before a new term has begun, and votes again in the old one. (After Scott
-    /// et al., raft-56)
+    /// A server clears `voted_for` when it starts a pre-vote, so it can vote twice in the current term (based on Scott
+    /// et al., raft-56).
     ForgetsVote,
-    /// A candidate takes commands before it is elected, and appends them under its term, which may become another's. (Scott
-    /// et al., raft-58a)
+    /// A candidate appends commands before it is elected, although another server may win that term (Scott et al.,
+    /// raft-58a).
     AppendsBeforeElected,
-    /// "After the first entry" and "after no entry" are the same to a follower, so it does not look at its first entry. (Scott et
-    /// al., raft-58b)
+    /// A follower treats `prev_log_index` 1 like 0, so it skips the consistency check for its first entry (Scott et
+    /// al., raft-58b).
     MistakesFirstForNone,
-    /// A leader commits what most members have as their last entry, not what a majority has. (Scott et al., raft-42)
+    /// A leader commits the most common `match_index` instead of the highest index on a majority (Scott et al.,
+    /// raft-42).
     CommitsCommonest,
-    /// A follower drops all that follows the entries of an append, although an older append came late. (Scott et al., raft-66;
-    /// Tang et al.)
+    /// A follower truncates its log after the entries of an `AppendEntries` even without a conflict, so a delayed
+    /// message deletes acknowledged entries (Scott et al., raft-66; Tang et al.).
     CutsLog,
-    /// A leader believes the reply that comes last, not the one that says most. (Tang et al.)
+    /// A leader sets `match_index` from the latest response instead of keeping the maximum (Tang et al.).
     BelievesLateReply,
-    /// A follower takes over the leader's commit index, whatever it has in its own log. (Tang et al.)
+    /// A follower copies `leader_commit` without limiting it to the entries that match the leader's log (Tang et al.).
     CopiesCommitIndex,
-    /// A leader commits entries of earlier terms because a majority has them (figure 8 of the paper; Tang et al.)
+    /// A leader commits entries from earlier terms by counting replicas (Figure 8 of the paper; Tang et al.).
     CommitsOldTerms,
-    /// A leader believes a rejection that comes late, and forgets what the follower has acknowledged since. (Tang et al.)
+    /// A leader acts on a stale rejection and lowers `match_index` below entries that the follower has acknowledged
+    /// (Tang et al.).
     BelievesLateRejection,
-    /// A snapshot takes the place of the whole log, although its end is not committed. (Tang et al.)
+    /// A snapshot replaces the entire log, including uncommitted entries (Tang et al.).
     CompactsUncommitted,
-    /// The vote is not written to the disk: who crashes and recovers votes again in the same term.
+    /// A server does not persist `voted_for`, so it can vote again in the same term after a restart.
     KeepsVoteInMemory,
-    /// A leader answers reads at once, although it may have been deposed.
+    /// A leader serves reads immediately, without confirming that it is still the leader.
     ReadsAtOnce,
-    /// A leader changes the members before it has committed an entry of its own term. (Ongaro 2015, "Bug in single-server
-    /// membership changes")
+    /// A leader changes the configuration before it has committed an entry from its current term (Ongaro 2015, "Bug in
+    /// single-server membership changes").
     ChangesMembersTooSoon,
 }
 
 impl Bug {
-    /// All of them.
+    /// All bugs.
     pub const ALL: [Bug; 15] = [
         Bug::CountsVoterTwice,
         Bug::CountsOldVotes,

@@ -1,4 +1,7 @@
-//! What is committed: an entry of the leader's own term that a majority has, and all before it (paper §5.3, §5.4.2).
+//! Advancing `commit_index` and applying committed entries (paper §5.3, §5.4.2).
+//!
+//! An entry is committed once the leader that created it has replicated it on a majority. This also commits all earlier
+//! entries.
 
 use alloc::vec::Vec;
 
@@ -6,70 +9,83 @@ use sim_core::kernel::prelude::*;
 
 use super::bug::Bug;
 use super::layer::{Raft, Role};
-use super::log::Item;
-use crate::replicated_log::Notice;
+use super::log::EntryPayload;
+use crate::replicated_log::LogIndication;
 
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
-    /// The leader looks what a majority has.
-    pub(super) fn advance(&mut self, fx: &mut impl Effects<Self>) {
-        let (me, log) = (fx.me(), &self.stable.log);
+    /// Advances the leader's `commit_index` to the highest index that a majority has stored.
+    ///
+    /// Figure 2, rules for leaders, rule 4: if there is an N > `commit_index` such that a majority has `match_index` ≥
+    /// N and the entry at N is from `current_term`, set `commit_index` to N.
+    pub(super) fn advance_commit_index(&mut self, fx: &mut impl Effects<Self>) {
+        let (me, log) = (fx.me(), &self.persistent.log);
         let Role::Leader(leadership) = &self.role else {
             return;
         };
-        let matched = |member: &NodeId| match leadership.peers.get(member) {
-            Some(peer) => peer.matched,
+        let match_indexes = |member: &NodeId| match leadership.peers.get(member) {
+            Some(peer) => peer.match_index,
             None if *member == me => log.last().index,
             None => 0,
         };
-        let matched: Vec<u64> = log.members().iter().map(matched).collect();
-        let index = match self.settings.has(Bug::CommitsCommonest) {
-            true => commonest(&matched),
-            false => of_majority(matched),
+        let match_indexes: Vec<u64> = log.members().iter().map(match_indexes).collect();
+        let index = match self.settings.has_bug(Bug::CommitsCommonest) {
+            true => most_common_index(&match_indexes),
+            false => majority_index(match_indexes),
         };
-        // An entry of an earlier term may still be overwritten, although a majority has it (paper, figure 8).
-        let is_own = log
+        // An entry from an earlier term can still be overwritten, even if a majority has stored it (paper, Figure 8).
+        let is_from_current_term = log
             .position(index)
-            .is_some_and(|it| it.term == self.stable.term);
-        if is_own || self.settings.has(Bug::CommitsOldTerms) {
+            .is_some_and(|it| it.term == self.persistent.current_term);
+        if is_from_current_term || self.settings.has_bug(Bug::CommitsOldTerms) {
             self.commit_to(index, fx);
         }
     }
 
-    /// Says all commands up to an index, if they have not been said.
+    /// Raises `commit_index` to `index`, and applies the newly committed entries in log order.
+    ///
+    /// Figure 2, rules for all servers, rule 1: if `commit_index` > `last_applied`, increment `last_applied` and apply
+    /// that entry to the state machine. Each entry is applied as soon as it is committed, so `commit_index` also serves
+    /// as `last_applied`.
     pub(super) fn commit_to(&mut self, index: u64, fx: &mut impl Effects<Self>) {
-        while self.commit < index
-            && let Some(entry) = self.stable.log.entry(self.commit + 1)
+        while self.commit_index < index
+            && let Some(entry) = self.persistent.log.entry(self.commit_index + 1)
         {
-            self.commit += 1;
-            match entry.item.clone() {
-                Item::Nothing => (),
-                Item::Command(command) => {
-                    self.has_now(&command);
-                    let index = self.commit;
-                    fx.indicate(Notice::Committed { index, command });
+            self.commit_index += 1;
+            match entry.payload.clone() {
+                EntryPayload::Nothing => (),
+                EntryPayload::Command(command) => {
+                    self.on_command_committed(&command);
+                    let index = self.commit_index;
+                    fx.indicate(LogIndication::Committed { index, command });
                 }
-                Item::Members(members) => self.on_members(&members, fx),
+                EntryPayload::Members(members) => self.on_configuration_committed(&members, fx),
             }
         }
     }
 
-    /// What [`Bug::CopiesCommitIndex`] does.
-    pub(super) fn copy_commit(&mut self, index: u64, fx: &mut impl Effects<Self>) {
-        self.commit = self.commit.min(index).max(self.stable.log.base().index);
+    /// Implements [`Bug::CopiesCommitIndex`].
+    pub(super) fn copy_leader_commit(&mut self, index: u64, fx: &mut impl Effects<Self>) {
+        self.commit_index = self
+            .commit_index
+            .min(index)
+            .max(self.persistent.log.last_included().index);
         self.commit_to(index, fx);
     }
 }
 
-/// The greatest index that a majority has reached.
-fn of_majority(mut matched: Vec<u64>) -> u64 {
-    matched.sort_by(|a, b| b.cmp(a));
-    matched.get(matched.len() / 2).copied().unwrap_or(0)
+/// Returns the highest index that a majority has stored.
+fn majority_index(mut match_indexes: Vec<u64>) -> u64 {
+    match_indexes.sort_by(|a, b| b.cmp(a));
+    match_indexes
+        .get(match_indexes.len() / 2)
+        .copied()
+        .unwrap_or(0)
 }
 
-/// What [`Bug::CommitsCommonest`] takes for that.
-fn commonest(matched: &[u64]) -> u64 {
-    let count = |index: u64| matched.iter().filter(|it| **it == index).count();
-    let indexes = matched.iter().copied();
+/// Returns the most frequent index, which [`Bug::CommitsCommonest`] uses instead of the majority index.
+fn most_common_index(match_indexes: &[u64]) -> u64 {
+    let count = |index: u64| match_indexes.iter().filter(|it| **it == index).count();
+    let indexes = match_indexes.iter().copied();
     indexes.max_by_key(|it| (count(*it), *it)).unwrap_or(0)
 }
 
@@ -77,13 +93,17 @@ fn commonest(matched: &[u64]) -> u64 {
 mod tests {
     use super::*;
 
-    /// Half of four is no majority.
+    /// Two out of four servers are not a majority.
     #[test]
-    fn a_majority_has_what_the_median_has() {
-        assert_eq!(of_majority(alloc::vec![5]), 5);
-        assert_eq!(of_majority(alloc::vec![7, 0, 3]), 3);
-        assert_eq!(of_majority(alloc::vec![7, 7, 1, 2]), 2);
-        assert_eq!(of_majority(alloc::vec![9, 9, 4, 3, 2]), 4);
-        assert_eq!(commonest(&[9, 9, 4, 3, 2]), 9, "the mistake");
+    fn majority_index_is_the_median() {
+        assert_eq!(majority_index(alloc::vec![5]), 5);
+        assert_eq!(majority_index(alloc::vec![7, 0, 3]), 3);
+        assert_eq!(majority_index(alloc::vec![7, 7, 1, 2]), 2);
+        assert_eq!(majority_index(alloc::vec![9, 9, 4, 3, 2]), 4);
+        assert_eq!(
+            most_common_index(&[9, 9, 4, 3, 2]),
+            9,
+            "the bug commits an index that only a minority has"
+        );
     }
 }

@@ -1,5 +1,7 @@
-//! Terms and votes (paper §5.2, §5.4.1), and what keeps a member that is cut off from disturbing the others: `PreVote` (thesis §9.6)
-//! and `CheckQuorum` (thesis §4.2.3, §6.2).
+//! Leader election (paper §5.2, §5.4.1).
+//!
+//! Two extensions keep a partitioned server from disrupting the cluster: `PreVote` (thesis §9.6) and `CheckQuorum`
+//! (thesis §4.2.3, §6.2).
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
@@ -7,52 +9,58 @@ use alloc::vec;
 use sim_core::kernel::prelude::*;
 
 use super::bug::Bug;
-use super::layer::{Leadership, Raft, Role};
-use super::log::{Item, Position};
+use super::layer::{LeaderState, Raft, Role};
+use super::log::{EntryPayload, LogPosition};
 use super::message::{Message, Timer};
-use super::progress::Progress;
+use super::persistent_state::DiskWrite;
+use super::progress::FollowerProgress;
 use super::reads::PendingReads;
-use super::stable::Write;
 
-/// Who wants to lead.
+/// Starting and winning elections.
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
-    /// Waits for a leader, for a time that is drawn anew each time: so few become candidates at once.
-    pub(super) fn await_leader(&mut self, fx: &mut impl Effects<Self>) {
-        let (min, max) = (self.settings.election_min, self.settings.election_max);
+    /// Restarts the election timer. The timeout is randomized each time, which makes split votes rare.
+    pub(super) fn reset_election_timer(&mut self, fx: &mut impl Effects<Self>) {
+        let (min, max) = (
+            self.settings.election_timeout_min,
+            self.settings.election_timeout_max,
+        );
         let range = max.as_nanos().saturating_sub(min.as_nanos()) / 1000;
         let range = u32::try_from(range).unwrap_or(u32::MAX - 1);
-        let more = fx.pick("election timeout", range + 1);
-        let more = Span::from_micros(u64::from(more));
-        fx.arm(Timer::Election, min.saturating_add(more));
+        let jitter = fx.pick("election timeout", range + 1);
+        let jitter = SimDuration::from_micros(u64::from(jitter));
+        fx.arm(Timer::Election, min.saturating_add(jitter));
     }
 
-    /// No leader has been heard of for too long.
-    pub(super) fn on_silence(&mut self, fx: &mut impl Effects<Self>) {
-        if self.leads() {
+    /// Handles an election timeout. A leader checks its quorum. Any other server starts an election or a pre-vote.
+    pub(super) fn on_election_timeout(&mut self, fx: &mut impl Effects<Self>) {
+        if self.is_leader() {
             return self.check_quorum(fx);
         }
         let me = fx.me();
-        self.know(None, fx);
+        self.set_leader(None, fx);
+        // Figure 2, rules for followers, rule 2: if the election timeout elapses, convert to candidate.
+        // Figure 2, rules for candidates, rule 4: if the election timeout elapses, start a new election.
+        // With `PreVote`, the server must first win a pre-vote in both cases.
         if !self.settings.pre_vote && self.may_campaign(me) {
-            return self.stand(fx);
+            return self.become_candidate(fx);
         }
-        self.await_leader(fx);
+        self.reset_election_timer(fx);
         if !self.may_campaign(me) {
             return;
         }
-        if self.settings.has(Bug::ForgetsVote) {
-            self.enter(self.stable.term, None, fx);
+        if self.settings.has_bug(Bug::ForgetsVote) {
+            self.set_term_and_vote(self.persistent.current_term, None, fx);
         }
         self.role = Role::Candidate {
-            stands: false,
+            started_election: false,
             votes: vec![me],
         };
         let msg = Message::PreVote {
-            term: self.stable.term + 1,
-            last: self.stable.log.last(),
+            term: self.persistent.current_term + 1,
+            last_log: self.persistent.log.last(),
         };
         self.send_to_peers(&msg, fx);
-        self.tally(fx);
+        self.tally_votes(fx);
     }
 
     /// Returns whether this server may start an election.
@@ -60,111 +68,138 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     /// A server whose removal is not known to be committed may be the only one with that entry, so it
     /// must still campaign. Its own vote does not count (thesis §4.2.2).
     fn may_campaign(&self, me: NodeId) -> bool {
-        let log = &self.stable.log;
-        let change = log.last_change();
+        let log = &self.persistent.log;
+        let config_index = log.last_config_index();
         log.members().contains(&me)
-            || change > self.commit && log.members_at(change - 1).contains(&me)
+            || config_index > self.commit_index && log.members_at(config_index - 1).contains(&me)
     }
 
-    /// Becomes a candidate.
-    fn stand(&mut self, fx: &mut impl Effects<Self>) {
+    /// Starts an election.
+    ///
+    /// Figure 2, rules for candidates, rule 1: on conversion to candidate, increment `current_term`, vote for self,
+    /// reset the election timer, and send `RequestVote` to all other servers.
+    fn become_candidate(&mut self, fx: &mut impl Effects<Self>) {
         fx.mark("election");
-        let (me, term) = (fx.me(), self.stable.term + 1);
-        let last = self.stable.log.last();
-        // Its own vote is written while the others write theirs: no answer is handled before that is done.
-        self.send_to_peers(&Message::RequestVote { term, last }, fx);
-        self.enter(term, Some(me), fx);
-        self.await_leader(fx);
+        let (me, term) = (fx.me(), self.persistent.current_term + 1);
+        let last_log = self.persistent.log.last();
+        // Send first, so that the candidate and the voters write to disk in parallel. The candidate handles no
+        // response until its own write completes.
+        self.send_to_peers(&Message::RequestVote { term, last_log }, fx);
+        self.set_term_and_vote(term, Some(me), fx);
+        self.reset_election_timer(fx);
         self.role = Role::Candidate {
-            stands: true,
+            started_election: true,
             votes: vec![me],
         };
-        self.tally(fx);
+        self.tally_votes(fx);
     }
 
-    /// Counts votes.
-    fn tally(&mut self, fx: &mut impl Effects<Self>) {
-        let Role::Candidate { stands, votes } = &self.role else {
+    /// Proceeds if a majority has granted its vote: from pre-vote to election, or from candidate to leader.
+    fn tally_votes(&mut self, fx: &mut impl Effects<Self>) {
+        let Role::Candidate {
+            started_election,
+            votes,
+        } = &self.role
+        else {
             return;
         };
-        let members = self.stable.log.members();
+        let members = self.persistent.log.members();
         let votes = votes.iter().filter(|vote| members.contains(vote)).count();
-        match (2 * votes > members.len(), stands) {
+        match (2 * votes > members.len(), started_election) {
             (false, _) => (),
-            (true, false) => self.stand(fx),
-            (true, true) => self.lead(fx),
+            (true, false) => self.become_candidate(fx),
+            // Figure 2, rules for candidates, rule 2: if votes are received from a majority, become leader.
+            (true, true) => self.become_leader(fx),
         }
     }
 
-    fn lead(&mut self, fx: &mut impl Effects<Self>) {
+    /// Converts to leader: initializes `next_index` and `match_index`, and appends a no-op entry.
+    fn become_leader(&mut self, fx: &mut impl Effects<Self>) {
         fx.mark("leader_elected");
-        let (me, last) = (fx.me(), self.stable.log.last().index);
-        let members = self.stable.log.members().iter();
+        let (me, last) = (fx.me(), self.persistent.log.last().index);
+        let members = self.persistent.log.members().iter();
         let peers = members.filter(|member| **member != me);
-        let peers: BTreeMap<_, _> = peers.map(|peer| (*peer, Progress::new(last))).collect();
-        self.role = Role::Leader(Leadership {
-            first: last + 1,
+        let peers: BTreeMap<_, _> = peers
+            .map(|peer| (*peer, FollowerProgress::new(last)))
+            .collect();
+        self.role = Role::Leader(LeaderState {
+            first_index_of_term: last + 1,
             peers,
             round: 0,
             reads: PendingReads::default(),
         });
         fx.disarm(Timer::Election);
         if self.settings.check_quorum {
-            fx.arm(Timer::Election, self.settings.election_min);
+            fx.arm(Timer::Election, self.settings.election_timeout_min);
         }
-        let write = self.remember(Item::Nothing, fx);
-        self.beat(fx);
+        let write = self.append_in_memory(EntryPayload::Nothing, fx);
+        // Figure 2, rules for leaders, rule 1: upon election, send an initial `AppendEntries` to each server.
+        self.broadcast_heartbeat(fx);
         fx.persist(write);
-        self.know(Some(me), fx);
-        self.advance(fx);
+        self.set_leader(Some(me), fx);
+        self.advance_commit_index(fx);
     }
 
-    /// A leader from which a majority has not heard for an election timeout steps down: others may have elected another.
+    /// Steps down unless a majority has responded within the last election timeout. The other servers may have elected
+    /// a new leader.
     fn check_quorum(&mut self, fx: &mut impl Effects<Self>) {
         let Role::Leader(leadership) = &mut self.role else {
             return;
         };
-        let there = leadership.peers.values_mut();
-        let there = there.filter_map(|peer| core::mem::take(&mut peer.is_there).then_some(()));
-        let members = self.stable.log.members();
+        let active = leadership.peers.values_mut();
+        let active =
+            active.filter_map(|peer| core::mem::take(&mut peer.recently_active).then_some(()));
+        let members = self.persistent.log.members();
         // A leader that is removing itself is not part of the quorum.
-        if 2 * (there.count() + usize::from(members.contains(&fx.me()))) > members.len() {
-            return fx.arm(Timer::Election, self.settings.election_min);
+        if 2 * (active.count() + usize::from(members.contains(&fx.me()))) > members.len() {
+            return fx.arm(Timer::Election, self.settings.election_timeout_min);
         }
         fx.mark("quorum_lost");
-        self.follow(self.stable.term, None, fx);
-        self.await_leader(fx);
+        self.become_follower(self.persistent.current_term, None, fx);
+        self.reset_election_timer(fx);
     }
 }
 
-/// Who elects whom.
+/// Handlers for `PreVote`, `RequestVote` and their responses.
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
+    /// Responds whether this server would grant its vote in `term`. Does not change `current_term` or `voted_for`.
     pub(super) fn on_pre_vote(
         &mut self,
         from: NodeId,
         term: u64,
-        last: Position,
+        last: LogPosition,
         fx: &mut impl Effects<Self>,
     ) {
-        let granted =
-            term > self.stable.term && last >= self.stable.log.last() && !self.has_leader(fx);
-        let term = if granted { term } else { self.stable.term };
-        fx.send(from, Message::PreVoted { term, granted });
+        let vote_granted = term > self.persistent.current_term
+            && last >= self.persistent.log.last()
+            && !self.has_active_leader(fx);
+        let term = if vote_granted {
+            term
+        } else {
+            self.persistent.current_term
+        };
+        fx.send(from, Message::PreVoted { term, vote_granted });
     }
 
-    pub(super) fn on_pre_voted(
+    pub(super) fn on_pre_vote_response(
         &mut self,
         from: NodeId,
         term: u64,
-        granted: bool,
+        vote_granted: bool,
         fx: &mut impl Effects<Self>,
     ) {
-        if !granted && term > self.stable.term {
-            return self.follow(term, None, fx);
+        if !vote_granted && term > self.persistent.current_term {
+            return self.become_follower(term, None, fx);
         }
-        let asks = matches!(self.role, Role::Candidate { stands: false, .. });
-        if granted && asks && term == self.stable.term + 1 {
-            self.count(from, fx);
+        let is_pre_candidate = matches!(
+            self.role,
+            Role::Candidate {
+                started_election: false,
+                ..
+            }
+        );
+        if vote_granted && is_pre_candidate && term == self.persistent.current_term + 1 {
+            self.record_vote(from, fx);
         }
     }
 
@@ -172,111 +207,149 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         &mut self,
         from: NodeId,
         term: u64,
-        last: Position,
+        last: LogPosition,
         fx: &mut impl Effects<Self>,
     ) {
-        let is_new = term > self.stable.term;
-        if is_new && self.settings.check_quorum && self.has_leader(fx) {
+        let is_new_term = term > self.persistent.current_term;
+        // Ignore disruptive candidates while the current leader is active (thesis §4.2.3).
+        if is_new_term && self.settings.check_quorum && self.has_active_leader(fx) {
             return;
         }
-        let vote = if is_new { None } else { self.stable.vote };
-        let granted = term >= self.stable.term
+        let vote = if is_new_term {
+            None
+        } else {
+            self.persistent.voted_for
+        };
+        // Figure 2, RequestVote RPC, receiver rule 1: reply false if `term` < `current_term`.
+        // Figure 2, RequestVote RPC, receiver rule 2: grant the vote if `voted_for` is null or `candidate_id`, and the
+        // candidate's log (`last_log_term`, `last_log_index`) is at least as up-to-date as the receiver's.
+        let vote_granted = term >= self.persistent.current_term
             && vote.is_none_or(|vote| vote == from)
-            && last >= self.stable.log.last();
-        if granted {
-            // Whoever votes gives the candidate time.
-            self.await_leader(fx);
+            && last >= self.persistent.log.last();
+        if vote_granted {
+            // Figure 2, rules for followers, rule 2: granting a vote resets the election timer.
+            self.reset_election_timer(fx);
         }
-        if is_new || granted {
-            self.enter(term, if granted { Some(from) } else { vote }, fx);
+        // Figure 2, rules for all servers, rule 2: convert to follower on seeing a higher term.
+        if is_new_term || vote_granted {
+            self.set_term_and_vote(term, if vote_granted { Some(from) } else { vote }, fx);
         }
-        let term = self.stable.term;
-        fx.send(from, Message::Voted { term, granted });
+        let term = self.persistent.current_term;
+        fx.send(from, Message::Voted { term, vote_granted });
     }
 
-    pub(super) fn on_voted(
+    pub(super) fn on_request_vote_response(
         &mut self,
         from: NodeId,
         term: u64,
-        granted: bool,
+        vote_granted: bool,
         fx: &mut impl Effects<Self>,
     ) {
-        if term > self.stable.term {
-            return self.follow(term, None, fx);
+        // Figure 2, rules for all servers, rule 2: convert to follower on seeing a higher term.
+        if term > self.persistent.current_term {
+            return self.become_follower(term, None, fx);
         }
-        let is_old = term < self.stable.term && !self.settings.has(Bug::CountsOldVotes);
-        if granted && !is_old && matches!(self.role, Role::Candidate { stands: true, .. }) {
-            self.count(from, fx);
+        let is_stale =
+            term < self.persistent.current_term && !self.settings.has_bug(Bug::CountsOldVotes);
+        if vote_granted
+            && !is_stale
+            && matches!(
+                self.role,
+                Role::Candidate {
+                    started_election: true,
+                    ..
+                }
+            )
+        {
+            self.record_vote(from, fx);
         }
     }
 
-    fn count(&mut self, from: NodeId, fx: &mut impl Effects<Self>) {
+    fn record_vote(&mut self, from: NodeId, fx: &mut impl Effects<Self>) {
         if let Role::Candidate { votes, .. } = &mut self.role
-            && (!votes.contains(&from) || self.settings.has(Bug::CountsVoterTwice))
+            && (!votes.contains(&from) || self.settings.has_bug(Bug::CountsVoterTwice))
         {
             votes.push(from);
-            self.tally(fx);
+            self.tally_votes(fx);
         }
     }
 
-    /// Has it heard from a leader so lately that it elects no other?
-    fn has_leader(&self, fx: &mut impl Effects<Self>) -> bool {
-        let patience = self.settings.election_min;
-        let hears = self
-            .heard
-            .is_some_and(|at| fx.monotonic() < at.after(patience));
-        hears || self.leads()
+    /// Returns whether this server is the leader, or has received a message from the leader within the minimum election
+    /// timeout.
+    fn has_active_leader(&self, fx: &mut impl Effects<Self>) -> bool {
+        let timeout = self.settings.election_timeout_min;
+        let has_recent_contact = self
+            .last_leader_contact
+            .is_some_and(|at| fx.monotonic() < at.after(timeout));
+        has_recent_contact || self.is_leader()
     }
 }
 
-/// Who follows whom.
+/// Term changes and conversion to follower.
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
-    /// A leader of this term speaks; false if its term is over.
-    pub(super) fn hear(&mut self, from: NodeId, term: u64, fx: &mut impl Effects<Self>) -> bool {
-        if term < self.stable.term {
+    /// Accepts the sender of an `AppendEntries` or `InstallSnapshot` as the leader. Returns `false` if `term` is stale.
+    pub(super) fn accept_leader(
+        &mut self,
+        from: NodeId,
+        term: u64,
+        fx: &mut impl Effects<Self>,
+    ) -> bool {
+        // Figure 2, AppendEntries RPC, receiver rule 1: reply false if `term` < `current_term`.
+        // Figure 13 has the same rule for `InstallSnapshot`.
+        if term < self.persistent.current_term {
             return false;
         }
-        self.follow(term, Some(from), fx);
-        self.heard = Some(fx.monotonic());
-        self.await_leader(fx);
+        // Figure 2, rules for candidates, rule 3: on `AppendEntries` from a new leader, convert to follower.
+        self.become_follower(term, Some(from), fx);
+        self.last_leader_contact = Some(fx.monotonic());
+        // Figure 2, rules for followers, rule 2: `AppendEntries` from the current leader resets the election timer.
+        self.reset_election_timer(fx);
         true
     }
 
-    /// Becomes a follower in this term, which is no earlier than its own.
-    pub(super) fn follow(
+    /// Converts to follower in `term`, which must be at least `current_term`.
+    ///
+    /// Figure 2, rules for all servers, rule 2: if a request or response contains a term T > `current_term`, set
+    /// `current_term` to T and convert to follower.
+    pub(super) fn become_follower(
         &mut self,
         term: u64,
         leader: Option<NodeId>,
         fx: &mut impl Effects<Self>,
     ) {
         let steps_down = !matches!(self.role, Role::Follower);
-        if term > self.stable.term {
-            self.enter(term, None, fx);
+        if term > self.persistent.current_term {
+            self.set_term_and_vote(term, None, fx);
         }
         if steps_down {
             self.step_down(fx);
         }
-        self.know(leader, fx);
+        self.set_leader(leader, fx);
     }
 
-    /// Writes down the term and the vote in it. With a new term everybody begins as a follower.
-    fn enter(&mut self, term: u64, vote: Option<NodeId>, fx: &mut impl Effects<Self>) {
-        let is_new = term != self.stable.term;
-        if is_new || vote != self.stable.vote {
-            (self.stable.term, self.stable.vote) = (term, vote);
-            let vote = vote.filter(|_| !self.settings.has(Bug::KeepsVoteInMemory));
-            fx.persist(Write::Term { term, vote });
+    /// Updates and persists `current_term` and `voted_for`. A server starts each new term as a follower.
+    fn set_term_and_vote(
+        &mut self,
+        term: u64,
+        voted_for: Option<NodeId>,
+        fx: &mut impl Effects<Self>,
+    ) {
+        let is_new_term = term != self.persistent.current_term;
+        if is_new_term || voted_for != self.persistent.voted_for {
+            (self.persistent.current_term, self.persistent.voted_for) = (term, voted_for);
+            let voted_for = voted_for.filter(|_| !self.settings.has_bug(Bug::KeepsVoteInMemory));
+            fx.persist(DiskWrite::Term { term, voted_for });
         }
-        if is_new {
+        if is_new_term {
             self.step_down(fx);
-            self.know(None, fx);
+            self.set_leader(None, fx);
         }
     }
 
     fn step_down(&mut self, fx: &mut impl Effects<Self>) {
-        if self.leads() {
+        if self.is_leader() {
             fx.disarm(Timer::Heartbeat);
-            self.await_leader(fx);
+            self.reset_election_timer(fx);
         }
         self.role = Role::Follower;
     }

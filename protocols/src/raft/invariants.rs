@@ -1,4 +1,4 @@
-//! What is true of the states of all members at all times (paper, fig. 3), and of each from one event to the next.
+//! Invariants that are checked after every event: the five safety properties of Figure 3 in the paper, and three more.
 
 use core::fmt::Display;
 
@@ -6,202 +6,220 @@ use alloc::format;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use sim_core::kernel::invariant::{Invariant, Judged, Process};
+use sim_core::kernel::invariant::{Invariant, InvariantResult, NodeView};
 use sim_core::kernel::prelude::*;
 
 use super::layer::{Raft, Role};
-use super::log::Log;
+use super::log::RaftLog;
 
-/// All of them.
+/// Returns all Raft invariants.
 pub(super) fn invariants<C: Payload, Q: AtLeast<FairLoss>>() -> Vec<Invariant> {
     vec![
-        Invariant::of_pairs::<Raft<C, Q>>(
+        Invariant::pairwise::<Raft<C, Q>>(
             "election_safety",
-            "No two members lead in one term.",
+            "At most one leader is elected in each term.",
             election_safety,
         ),
-        Invariant::of_steps::<Raft<C, Q>>(
+        Invariant::step::<Raft<C, Q>>(
             "leader_append_only",
-            "A leader never overwrites or deletes an entry of its log.",
+            "A leader never overwrites or deletes entries in its log.",
             leader_append_only,
         ),
-        Invariant::of_pairs::<Raft<C, Q>>(
+        Invariant::pairwise::<Raft<C, Q>>(
             "log_matching",
-            "If two logs have an entry of the same index and term, they are the same up to there.",
-            |a, b| log_matching(&a.stable.log, &b.stable.log),
+            "If two logs contain an entry with the same index and term, they are identical up to that index.",
+            |a, b| log_matching(&a.persistent.log, &b.persistent.log),
         ),
-        Invariant::of_pairs::<Raft<C, Q>>(
+        Invariant::pairwise::<Raft<C, Q>>(
             "leader_completeness",
-            "What is committed is in the logs of all leaders of later terms.",
+            "A committed entry is present in the log of every leader of a later term.",
             leader_completeness,
         ),
-        Invariant::of_pairs::<Raft<C, Q>>(
+        Invariant::pairwise::<Raft<C, Q>>(
             "state_machine_safety",
-            "No two members have different entries committed at one index.",
+            "No two servers commit different entries at the same index.",
             state_machine_safety,
         ),
-        Invariant::of_states::<Raft<C, Q>>(
+        Invariant::global::<Raft<C, Q>>(
             "committed_by_majority",
-            "What is committed is on the disks of a majority.",
+            "Every committed entry is persisted on a majority of servers.",
             committed_by_majority,
         ),
-        Invariant::of_steps::<Raft<C, Q>>(
+        Invariant::step::<Raft<C, Q>>(
             "commit_never_falls",
-            "The commit index of a member never falls.",
-            |before, after| never_falls("the commit index", before.commit, after.commit),
+            "A server's commit index never decreases.",
+            |before, after| {
+                never_decreases("the commit index", before.commit_index, after.commit_index)
+            },
         ),
-        Invariant::of_steps::<Raft<C, Q>>(
+        Invariant::step::<Raft<C, Q>>(
             "match_never_falls",
-            "What a leader knows a follower to have never becomes less.",
-            match_never_falls,
+            "A leader's match index for a follower never decreases.",
+            match_index_never_decreases,
         ),
     ]
 }
 
-fn election_safety<C: Payload, Q: AtLeast<FairLoss>>(a: &Raft<C, Q>, b: &Raft<C, Q>) -> Judged {
-    match a.leads() && b.leads() && a.term() == b.term() {
-        true => Err(format!("both lead in term {}", a.term())),
+fn election_safety<C: Payload, Q: AtLeast<FairLoss>>(
+    a: &Raft<C, Q>,
+    b: &Raft<C, Q>,
+) -> InvariantResult {
+    match a.is_leader() && b.is_leader() && a.current_term() == b.current_term() {
+        true => Err(format!("both are leaders in term {}", a.current_term())),
         false => Ok(()),
     }
 }
 
-fn leader_append_only<C: Payload, Q>(before: &Raft<C, Q>, after: &Raft<C, Q>) -> Judged {
-    let (old, new) = (&before.stable.log, &after.stable.log);
-    if !before.leads() || !after.leads() || before.term() != after.term() {
+fn leader_append_only<C: Payload, Q>(before: &Raft<C, Q>, after: &Raft<C, Q>) -> InvariantResult {
+    let (old, new) = (&before.persistent.log, &after.persistent.log);
+    if !before.is_leader() || !after.is_leader() || before.current_term() != after.current_term() {
         return Ok(());
     }
-    match different(old, new, old.last().index) {
-        Some(index) => Err(format!("it changed its entry {index}")),
+    match first_difference(old, new, old.last().index) {
+        Some(index) => Err(format!("the leader overwrote or deleted entry {index}")),
         None => Ok(()),
     }
 }
 
-fn log_matching<C: Payload>(a: &Log<C>, b: &Log<C>) -> Judged {
+fn log_matching<C: Payload>(a: &RaftLog<C>, b: &RaftLog<C>) -> InvariantResult {
     let mut index = a.last().index.min(b.last().index);
     while index > 0 && a.position(index) != b.position(index) {
         index -= 1;
     }
-    match different(a, b, index) {
+    match first_difference(a, b, index) {
         Some(other) => Err(format!(
-            "both have {}, and different entries at {other}",
+            "both logs contain entry {}, but they differ at index {other}",
             a.position(index).unwrap_or_default()
         )),
         None => Ok(()),
     }
 }
 
-fn leader_completeness<C: Payload, Q>(a: &Raft<C, Q>, b: &Raft<C, Q>) -> Judged {
-    let (a, b) = if a.term() >= b.term() { (a, b) } else { (b, a) };
-    // What the other knows to be committed was committed in the leader's term or before.
-    if !a.leads() {
+fn leader_completeness<C: Payload, Q>(a: &Raft<C, Q>, b: &Raft<C, Q>) -> InvariantResult {
+    let (a, b) = if a.current_term() >= b.current_term() {
+        (a, b)
+    } else {
+        (b, a)
+    };
+    // The term of `b` is not higher than that of `a`, so the entries that `b` has committed must be in the log of
+    // leader `a`.
+    if !a.is_leader() {
         return Ok(());
     }
-    match different(&a.stable.log, &b.stable.log, has_committed(b)) {
+    match first_difference(
+        &a.persistent.log,
+        &b.persistent.log,
+        last_committed_index(b),
+    ) {
         Some(index) => Err(format!(
-            "the leader of term {} has no entry {index}, or another one than was committed",
-            a.term()
+            "committed entry {index} is missing or different in the log of the leader of term {}",
+            a.current_term()
         )),
         None => Ok(()),
     }
 }
 
-fn state_machine_safety<C: Payload, Q>(a: &Raft<C, Q>, b: &Raft<C, Q>) -> Judged {
-    let both = has_committed(a).min(has_committed(b));
-    match different(&a.stable.log, &b.stable.log, both) {
-        Some(index) => Err(format!("different entries are committed at {index}")),
+fn state_machine_safety<C: Payload, Q>(a: &Raft<C, Q>, b: &Raft<C, Q>) -> InvariantResult {
+    let both = last_committed_index(a).min(last_committed_index(b));
+    match first_difference(&a.persistent.log, &b.persistent.log, both) {
+        Some(index) => Err(format!("different entries are committed at index {index}")),
         None => Ok(()),
     }
 }
 
 fn committed_by_majority<C: Payload, Q: AtLeast<FairLoss>>(
-    members: &[Process<'_, Raft<C, Q>>],
-) -> Judged {
+    members: &[NodeView<'_, Raft<C, Q>>],
+) -> InvariantResult {
     let states = || {
-        let state = |member| Process::state(member).map(|state| (member.node, state));
+        let state = |member| NodeView::state(member).map(|state| (member.node, state));
         members.iter().filter_map(state)
     };
     let mut all = states();
-    if let Some((node, state)) = all.find(|(_, it)| has_committed(it) < it.commit) {
+    if let Some((node, state)) = all.find(|(_, it)| last_committed_index(it) < it.commit_index) {
         return Err(format!(
-            "{node} has lost entry {}, which it knew to be committed",
-            state.commit
+            "{node} has lost committed entry {}",
+            state.commit_index
         ));
     }
-    // Whoever leads has counted the members that its log names. Others may have learned that an entry is committed, and know other
-    // members than those who counted then.
+    // Check only the latest leader, because it counted replicas in a configuration from its own log. A follower may
+    // have a different configuration from the one that committed the entry.
     let Some((node, state)) = states()
-        .filter(|(_, it)| it.leads())
-        .max_by_key(|(_, it)| it.term())
+        .filter(|(_, it)| it.is_leader())
+        .max_by_key(|(_, it)| it.current_term())
     else {
         return Ok(());
     };
-    let Some(at) = state.stable.log.position(state.commit) else {
+    let Some(committed) = state.persistent.log.position(state.commit_index) else {
         return Ok(());
     };
-    if at.term != state.term() {
+    if committed.term != state.current_term() {
         return Ok(());
     }
-    let has = |member: &&Process<'_, Raft<C, Q>>| {
+    let has_entry = |member: &&NodeView<'_, Raft<C, Q>>| {
         let log = &member.disk().log;
-        log.base().index >= at.index || log.position(at.index) == Some(at)
+        log.last_included().index >= committed.index
+            || log.position(committed.index) == Some(committed)
     };
-    let holders: Vec<NodeId> = members.iter().filter(has).map(|it| it.node).collect();
-    let log = &state.stable.log;
-    // Which members counted depends on what the leader's log had: more than this one, perhaps.
+    let holders: Vec<NodeId> = members.iter().filter(has_entry).map(|it| it.node).collect();
+    let log = &state.persistent.log;
+    // The leader used its latest configuration at the time of the commit, which may be newer than the one at this
+    // index.
     let is_majority = |members: &[NodeId]| {
         let count = members.iter().filter(|it| holders.contains(it)).count();
         members.len() < 2 || 2 * count > members.len()
     };
-    if is_majority(log.members()) || is_majority(log.members_at(at.index)) {
+    if is_majority(log.members()) || is_majority(log.members_at(committed.index)) {
         return Ok(());
     }
     Err(format!(
-        "{node} has committed entry {} of term {}, which is on the disks of {} of {} members",
-        at.index,
-        at.term,
+        "{node} committed entry {} of term {}, but only {} of {} servers have persisted it",
+        committed.index,
+        committed.term,
         holders.len(),
         members.len()
     ))
 }
 
-/// The last entry that a member knows to be committed, and has.
-fn has_committed<C, Q>(member: &Raft<C, Q>) -> u64 {
-    member.commit.min(member.stable.log.last().index)
+/// Returns the index of the last committed entry that is present in the server's log.
+fn last_committed_index<C, Q>(member: &Raft<C, Q>) -> u64 {
+    member.commit_index.min(member.persistent.log.last().index)
 }
 
-fn match_never_falls<C, Q>(before: &Raft<C, Q>, after: &Raft<C, Q>) -> Judged {
+fn match_index_never_decreases<C, Q>(before: &Raft<C, Q>, after: &Raft<C, Q>) -> InvariantResult {
     let (Role::Leader(old), Role::Leader(new)) = (&before.role, &after.role) else {
         return Ok(());
     };
-    if before.stable.term != after.stable.term {
+    if before.persistent.current_term != after.persistent.current_term {
         return Ok(());
     }
     for (node, peer) in &old.peers {
-        // A server that was removed and added again in this step starts with no known match.
-        let (log, first) = (&after.stable.log, before.stable.log.last().index + 1);
+        // A server that was removed and added again in this step restarts with `match_index` 0.
+        let (log, first) = (
+            &after.persistent.log,
+            before.persistent.log.last().index + 1,
+        );
         let stayed = (first..=log.last().index).all(|index| log.members_at(index).contains(node));
         if let Some(now) = new.peers.get(node).filter(|_| stayed) {
-            never_falls(
+            never_decreases(
                 format_args!("the match index of {node}"),
-                peer.matched,
-                now.matched,
+                peer.match_index,
+                now.match_index,
             )?;
         }
     }
     Ok(())
 }
 
-fn never_falls(what: impl Display, before: u64, after: u64) -> Judged {
+fn never_decreases(name: impl Display, before: u64, after: u64) -> InvariantResult {
     match after < before {
-        true => Err(format!("{what} fell from {before} to {after}")),
+        true => Err(format!("{name} decreased from {before} to {after}")),
         false => Ok(()),
     }
 }
 
-/// The first index up to `last` at which two logs have different entries, or one of them has none. What is compacted cannot be
-/// compared.
-fn different<C: Payload>(a: &Log<C>, b: &Log<C>, last: u64) -> Option<u64> {
-    let first = a.base().index.max(b.base().index);
+/// Returns the first index up to `last` at which the logs differ or one of them has no entry. Skips compacted entries.
+fn first_difference<C: Payload>(a: &RaftLog<C>, b: &RaftLog<C>, last: u64) -> Option<u64> {
+    let first = a.last_included().index.max(b.last_included().index);
     if first > last {
         return None;
     }
@@ -209,10 +227,10 @@ fn different<C: Payload>(a: &Log<C>, b: &Log<C>, last: u64) -> Option<u64> {
         return Some(first);
     }
     let count = u32::try_from(last - first).unwrap_or(u32::MAX);
-    let (a, b) = (a.after(first, count), b.after(first, count));
+    let (a, b) = (a.entries_after(first, count), b.entries_after(first, count));
     let mut both = a.iter().zip(b);
-    if let Some(place) = both.position(|(a, b)| a != b) {
-        return Some(first + 1 + place as u64);
+    if let Some(offset) = both.position(|(a, b)| a != b) {
+        return Some(first + 1 + offset as u64);
     }
     let shorter = a.len().min(b.len()) as u64;
     (shorter < u64::from(count)).then_some(first + 1 + shorter)

@@ -1,4 +1,4 @@
-//! A member of the cluster: its state, and who handles which event (paper, fig. 2).
+//! The state of a Raft server (paper, Figure 2) and its event dispatch.
 
 use core::marker::PhantomData;
 
@@ -10,87 +10,95 @@ use sim_core::kernel::prelude::*;
 
 use super::invariants::invariants;
 use super::log::Snapshot;
-use super::message::{Message, Order, Timer};
-use super::progress::Progress;
+use super::message::{ClientRequest, Message, Timer};
+use super::persistent_state::{DiskWrite, PersistentState};
+use super::progress::FollowerProgress;
 use super::reads::PendingReads;
 use super::settings::Settings;
-use super::stable::{Stable, Write};
-use crate::replicated_log::{Demand, Notice, ReplicatedLog};
+use crate::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
 
-/// A member of a cluster that keeps a log of commands `C`, over links `Q`.
+/// A Raft server that replicates a log of commands `C` over links `Q`.
 ///
-/// It marks `election` when it becomes a candidate, `leader_elected`, `quorum_lost` when it steps down because it hears from no majority,
-/// `log_conflict` when it replaces entries that no leader has committed, `snapshot_installed`, `change_postponed` for a change of
-/// members that has to wait, and `raft_message_refused` for what nobody can have meant.
+/// Marks:
+/// * `election`: the server became a candidate.
+/// * `leader_elected`: the server won an election.
+/// * `quorum_lost`: the leader stepped down because it could not reach a majority.
+/// * `log_conflict`: a follower overwrote uncommitted entries.
+/// * `snapshot_installed`: a follower installed a snapshot from the leader.
+/// * `membership_changed`: the leader appended a configuration change.
+/// * `change_postponed`: the leader postponed a configuration change.
+/// * `raft_message_refused`: the server dropped an invalid message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Raft<C, Q> {
     pub(super) settings: Settings,
-    /// What its disk holds, in memory.
-    pub(super) stable: Stable<C>,
+    /// In-memory copy of the persistent state: `current_term`, `voted_for` and `log`.
+    pub(super) persistent: PersistentState<C>,
     pub(super) role: Role,
-    /// Who leads in its term, as far as it knows.
-    pub(super) leader: Option<NodeId>,
-    /// Up to here the log is committed, and has been said.
-    pub(super) commit: u64,
-    /// When it last heard from a leader.
-    pub(super) heard: Option<LocalTime>,
-    /// What it has of a snapshot that comes in pieces: the term of the leader that sends it, and the pieces so far.
-    pub(super) pieces: Option<(u64, Snapshot)>,
-    /// What was asked of it and is not committed.
-    pub(super) wanted: Vec<Order<C>>,
+    /// The leader of the current term, if known.
+    pub(super) leader_id: Option<NodeId>,
+    /// Index of the highest entry known to be committed (Figure 2, volatile state on all servers).
+    ///
+    /// Entries are applied as soon as they are committed, so this is also the paper's `last_applied`.
+    pub(super) commit_index: u64,
+    /// Time of the last message from a leader.
+    pub(super) last_leader_contact: Option<LocalTime>,
+    /// A partially received snapshot: the term of the leader that sends it, and the chunks received so far.
+    pub(super) partial_snapshot: Option<(u64, Snapshot)>,
+    /// Local requests that are not committed yet.
+    pub(super) pending_requests: Vec<ClientRequest<C>>,
     link: PhantomData<fn() -> Q>,
 }
 
-/// What a member is at the moment.
+/// The server state: follower, candidate or leader (paper, Figure 4).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Role {
     Follower,
     Candidate {
-        /// In its own term; if not, it only asks whether it would be elected.
-        stands: bool,
+        /// `true` once the candidate has incremented its term, and `false` during the pre-vote.
+        started_election: bool,
         votes: Vec<NodeId>,
     },
-    Leader(Leadership),
+    Leader(LeaderState),
 }
 
-/// What only a leader knows.
+/// Volatile state on leaders (Figure 2). It is reinitialized after each election.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Leadership {
-    /// The index of its first entry.
-    pub(super) first: u64,
-    /// The other members.
-    pub(super) peers: BTreeMap<NodeId, Progress>,
-    /// How often it has asked all of them whether it leads.
+pub(super) struct LeaderState {
+    /// Index of the no-op entry that the leader appended at the start of its term.
+    pub(super) first_index_of_term: u64,
+    /// `next_index` and `match_index` for each follower.
+    pub(super) peers: BTreeMap<NodeId, FollowerProgress>,
+    /// Number of the latest heartbeat round in this term.
     pub(super) round: u64,
     pub(super) reads: PendingReads,
 }
 
 impl<C, Q> Raft<C, Q> {
-    /// A member, or one that may become a member.
+    /// Creates a server. It does not have to be in the initial configuration.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         Raft {
             settings,
-            stable: Stable::default(),
+            persistent: PersistentState::default(),
             role: Role::Follower,
-            leader: None,
-            commit: 0,
-            heard: None,
-            pieces: None,
-            wanted: Vec::new(),
+            leader_id: None,
+            commit_index: 0,
+            last_leader_contact: None,
+            partial_snapshot: None,
+            pending_requests: Vec::new(),
             link: PhantomData,
         }
     }
 
-    /// The present term.
+    /// Returns the latest term that this server has seen.
     #[must_use]
-    pub const fn term(&self) -> u64 {
-        self.stable.term
+    pub const fn current_term(&self) -> u64 {
+        self.persistent.current_term
     }
 
-    /// Does it lead, as far as it knows?
+    /// Returns whether this server considers itself the leader.
     #[must_use]
-    pub const fn leads(&self) -> bool {
+    pub const fn is_leader(&self) -> bool {
         matches!(self.role, Role::Leader(_))
     }
 }
@@ -99,22 +107,24 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Protocol for Raft<C, Q> {
     type Offers = ReplicatedLog<C>;
     type Needs = Link<Message<C>, Q>;
     type Timer = Timer;
-    type Disk = Stable<C>;
+    type Disk = PersistentState<C>;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => self.on_boot(boot, fx),
-            Event::Request(demand) => match demand {
-                Demand::Append(command) => self.want(Order::Command(command), fx),
-                Demand::Add(node) => self.want(Order::Add(node), fx),
-                Demand::Remove(node) => self.want(Order::Remove(node), fx),
-                Demand::Compact { upto, state } => self.compact(upto, state, fx),
-                Demand::Read(number) => self.on_read(number, fx),
+            Event::Request(request) => match request {
+                LogRequest::Append(command) => {
+                    self.on_client_request(ClientRequest::Command(command), fx)
+                }
+                LogRequest::Add(node) => self.on_client_request(ClientRequest::Add(node), fx),
+                LogRequest::Remove(node) => self.on_client_request(ClientRequest::Remove(node), fx),
+                LogRequest::Compact { last_index, state } => self.compact(last_index, state, fx),
+                LogRequest::Read(read_id) => self.on_read(read_id, fx),
             },
             Event::Indication(Arrival { from, msg }) => self.on_message(from, msg, fx),
-            Event::Timer(Timer::Election) => self.on_silence(fx),
-            Event::Timer(Timer::Heartbeat) => self.beat(fx),
-            Event::Timer(Timer::Submit) => self.submit_again(fx),
+            Event::Timer(Timer::Election) => self.on_election_timeout(fx),
+            Event::Timer(Timer::Heartbeat) => self.broadcast_heartbeat(fx),
+            Event::Timer(Timer::Submit) => self.resubmit_pending(fx),
         }
     }
 
@@ -124,95 +134,105 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Protocol for Raft<C, Q> {
 }
 
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
-    fn on_boot(&mut self, boot: Boot<Stable<C>>, fx: &mut impl Effects<Self>) {
+    fn on_boot(&mut self, boot: Boot<PersistentState<C>>, fx: &mut impl Effects<Self>) {
         if boot.is_recovery() {
-            // It may have heard from a leader just before it crashed, and has to be true to that.
-            self.heard = Some(fx.monotonic());
+            // The server may have acknowledged a leader just before the crash, and that leader's lease may still be
+            // valid. Behave as if the contact had just happened.
+            self.last_leader_contact = Some(fx.monotonic());
         }
-        self.stable = boot.disk;
+        self.persistent = boot.disk;
         let members = self.settings.members.unwrap_or(fx.nodes());
-        self.stable
+        self.persistent
             .log
-            .begin_with((0..members).map(NodeId).collect());
-        self.restore(fx);
-        self.await_leader(fx);
+            .set_initial_members((0..members).map(NodeId).collect());
+        self.restore_snapshot(fx);
+        self.reset_election_timer(fx);
     }
 
+    /// Dispatches a message to its handler.
     fn on_message(&mut self, from: NodeId, msg: Message<C>, fx: &mut impl Effects<Self>) {
-        if !msg.is_possible(fx.nodes()) {
+        if !msg.is_valid(fx.nodes()) {
             return fx.mark("raft_message_refused");
         }
+        // Figure 2, rules for followers, rule 1: respond to RPCs from candidates and leaders.
         match msg {
-            Message::PreVote { term, last } => self.on_pre_vote(from, term, last, fx),
-            Message::PreVoted { term, granted } => self.on_pre_voted(from, term, granted, fx),
-            Message::RequestVote { term, last } => self.on_request_vote(from, term, last, fx),
-            Message::Voted { term, granted } => self.on_voted(from, term, granted, fx),
+            Message::PreVote { term, last_log } => self.on_pre_vote(from, term, last_log, fx),
+            Message::PreVoted { term, vote_granted } => {
+                self.on_pre_vote_response(from, term, vote_granted, fx)
+            }
+            Message::RequestVote { term, last_log } => {
+                self.on_request_vote(from, term, last_log, fx)
+            }
+            Message::Voted { term, vote_granted } => {
+                self.on_request_vote_response(from, term, vote_granted, fx)
+            }
             Message::Append {
                 term,
-                prev,
+                prev_log,
                 entries,
-                commit,
+                leader_commit,
                 round,
             } => {
-                let outcome = self
-                    .hear(from, term, fx)
-                    .then(|| self.on_append(prev, entries, commit, fx));
-                self.acknowledge(from, outcome, round, fx);
+                let result = self
+                    .accept_leader(from, term, fx)
+                    .then(|| self.on_append_entries(prev_log, entries, leader_commit, fx));
+                self.send_append_entries_response(from, result, round, fx);
             }
             Message::Install {
                 term,
                 snapshot,
                 round,
             } => {
-                let outcome = self
-                    .hear(from, term, fx)
-                    .then(|| self.on_install(snapshot, fx));
-                self.acknowledge(from, outcome, round, fx);
+                let result = self
+                    .accept_leader(from, term, fx)
+                    .then(|| self.on_install_snapshot(snapshot, fx));
+                self.send_append_entries_response(from, result, round, fx);
             }
             Message::Piece {
                 term,
-                part,
+                chunk,
                 offset,
-                size,
+                total_size,
                 round,
             } => {
-                let outcome = self
-                    .hear(from, term, fx)
-                    .then(|| self.on_piece(part, offset, size, fx));
-                self.acknowledge(from, outcome, round, fx);
+                let result = self
+                    .accept_leader(from, term, fx)
+                    .then(|| self.on_install_snapshot_chunk(chunk, offset, total_size, fx));
+                self.send_append_entries_response(from, result, round, fx);
             }
             Message::Appended {
                 term,
-                outcome,
+                result,
                 round,
-            } => self.on_appended(from, term, outcome, round, fx),
-            Message::Submit(order) => self.on_submit(order, fx),
+            } => self.on_append_entries_response(from, term, result, round, fx),
+            Message::Submit(request) => self.on_submit(request, fx),
         }
     }
 
-    /// Changes what is on the disk, and the same in memory.
-    pub(super) fn write(&mut self, write: Write<C>, fx: &mut impl Effects<Self>) {
-        self.stable.apply(write.clone());
+    /// Applies a write to the in-memory state and persists it.
+    pub(super) fn persist(&mut self, write: DiskWrite<C>, fx: &mut impl Effects<Self>) {
+        self.persistent.apply(write.clone());
         fx.persist(write);
     }
 
-    /// Who leads in this term: says so if it is news.
-    pub(super) fn know(&mut self, leader: Option<NodeId>, fx: &mut impl Effects<Self>) {
-        if self.leader == leader {
+    /// Records the leader of the current term. If it has changed, notifies the layer above and resubmits pending
+    /// requests.
+    pub(super) fn set_leader(&mut self, leader: Option<NodeId>, fx: &mut impl Effects<Self>) {
+        if self.leader_id == leader {
             return;
         }
-        self.leader = leader;
-        let term = self.stable.term;
-        fx.indicate(Notice::Leader { term, leader });
+        self.leader_id = leader;
+        let term = self.persistent.current_term;
+        fx.indicate(LogIndication::Leader { term, leader });
         if leader.is_some() {
-            self.submit_again(fx);
+            self.resubmit_pending(fx);
         }
     }
 
-    /// Sends to all other members.
+    /// Sends `msg` to all other servers in the current configuration.
     pub(super) fn send_to_peers(&mut self, msg: &Message<C>, fx: &mut impl Effects<Self>) {
         let me = fx.me();
-        for member in self.stable.log.members() {
+        for member in self.persistent.log.members() {
             if *member != me {
                 fx.send(*member, msg.clone());
             }

@@ -1,4 +1,4 @@
-//! The log: entries with the terms in which leaders appended them, after a snapshot of what was before.
+//! The Raft log: a snapshot followed by entries, each tagged with the term in which a leader created it.
 
 use core::fmt;
 
@@ -7,50 +7,52 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-/// A place in a log, and the term of the entry there. Of two last entries the greater one belongs to the log that is *more up to
-/// date* (paper §5.4.1): the later term counts first, then the length.
+/// The index and term of a log entry.
+///
+/// Positions are ordered by term, then by index. The log with the greater last position is *more up-to-date* (paper
+/// §5.4.1).
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
-pub struct Position {
-    /// The term in which the entry was appended.
+pub struct LogPosition {
+    /// The term in which the entry was created.
     pub term: u64,
-    /// Its place, from 1; 0 stands for the beginning of the log.
+    /// The log index, starting at 1. Index 0 is the position before the first entry.
     pub index: u64,
 }
 
-impl fmt::Display for Position {
+impl fmt::Display for LogPosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}@{}", self.index, self.term)
     }
 }
 
-/// An entry of the log.
+/// A log entry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Entry<C> {
-    /// The term in which a leader appended it.
+pub struct LogEntry<C> {
+    /// The term in which a leader created the entry.
     pub term: u64,
-    /// What it says.
-    pub item: Item<C>,
+    /// The content of the entry.
+    pub payload: EntryPayload<C>,
 }
 
-/// What an entry says.
+/// The content of a log entry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Item<C> {
-    /// Nothing: a new leader needs an entry of its own term to commit those before it.
+pub enum EntryPayload<C> {
+    /// A no-op. A new leader needs an entry from its own term to commit the entries before it (paper §8).
     Nothing,
-    /// A command.
+    /// A command for the state machine.
     Command(C),
-    /// From here on these are the members.
+    /// A configuration entry: the members of the cluster from this index on.
     Members(Vec<NodeId>),
 }
 
-impl<C: fmt::Display> fmt::Display for Entry<C> {
+impl<C: fmt::Display> fmt::Display for LogEntry<C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.item {
-            Item::Nothing => f.write_str("nothing"),
-            Item::Command(command) => command.fmt(f),
-            Item::Members(members) => {
+        match &self.payload {
+            EntryPayload::Nothing => f.write_str("nothing"),
+            EntryPayload::Command(command) => command.fmt(f),
+            EntryPayload::Members(members) => {
                 f.write_str("members")?;
                 members.iter().try_for_each(|node| write!(f, " {node}"))
             }
@@ -58,160 +60,175 @@ impl<C: fmt::Display> fmt::Display for Entry<C> {
     }
 }
 
-/// What stands for the beginning of a log (paper §7).
+/// A snapshot that replaces a prefix of the log (paper §7).
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Snapshot {
-    /// The last entry that it stands for.
-    pub last: Position,
-    /// The members at that point.
+    /// The last entry that the snapshot replaces: `last_included_index` and `last_included_term` in Figure 13.
+    pub last_included: LogPosition,
+    /// The configuration as of that entry.
     pub members: Vec<NodeId>,
-    /// What the layer above made of the commands.
+    /// The serialized state machine, provided by the layer above.
     pub state: Vec<u8>,
 }
 
 impl fmt::Display for Snapshot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "snapshot up to {}", self.last)
+        write!(f, "snapshot up to {}", self.last_included)
     }
 }
 
-/// A log.
+/// The log of one server: the latest snapshot and the entries after it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Log<C> {
+pub struct RaftLog<C> {
     snapshot: Snapshot,
-    entries: Vec<Entry<C>>,
-    /// Where members were changed.
-    changes: Vec<u64>,
+    entries: Vec<LogEntry<C>>,
+    /// Indexes of the configuration entries, in ascending order.
+    config_indexes: Vec<u64>,
 }
 
-// Derived, it would ask for a default of the commands.
-impl<C> Default for Log<C> {
+// A derived impl would require `C: Default`.
+impl<C> Default for RaftLog<C> {
     fn default() -> Self {
-        Log {
+        RaftLog {
             snapshot: Snapshot::default(),
             entries: Vec::new(),
-            changes: Vec::new(),
+            config_indexes: Vec::new(),
         }
     }
 }
 
-impl<C> Log<C> {
-    /// What stands for its beginning.
+impl<C> RaftLog<C> {
+    /// Returns the snapshot that replaces the compacted prefix.
     #[must_use]
     pub const fn snapshot(&self) -> &Snapshot {
         &self.snapshot
     }
 
-    /// The last entry that is not there any more.
+    /// Returns the position of the last compacted entry.
     #[must_use]
-    pub const fn base(&self) -> Position {
-        self.snapshot.last
+    pub const fn last_included(&self) -> LogPosition {
+        self.snapshot.last_included
     }
 
-    /// The last entry.
+    /// Returns the position of the last entry: `last_log_index` and `last_log_term` in Figure 2.
     #[must_use]
-    pub fn last(&self) -> Position {
-        let index = self.base().index + self.entries.len() as u64;
+    pub fn last(&self) -> LogPosition {
+        let index = self.last_included().index + self.entries.len() as u64;
         let last = self.entries.last();
-        last.map_or(self.base(), |last| Position {
+        last.map_or(self.last_included(), |last| LogPosition {
             term: last.term,
             index,
         })
     }
 
-    /// The entry at an index, unless it is compacted or not there yet.
+    /// Returns the entry at `index`, or `None` if it is compacted or past the end of the log.
     #[must_use]
-    pub fn entry(&self, index: u64) -> Option<&Entry<C>> {
-        let place = index.checked_sub(self.base().index + 1)?;
-        self.entries.get(usize::try_from(place).ok()?)
+    pub fn entry(&self, index: u64) -> Option<&LogEntry<C>> {
+        let offset = index.checked_sub(self.last_included().index + 1)?;
+        self.entries.get(usize::try_from(offset).ok()?)
     }
 
-    /// The place with the term of its entry, if that is known.
+    /// Returns the position of the entry at `index`, or `None` if its term is unknown.
     #[must_use]
-    pub fn position(&self, index: u64) -> Option<Position> {
-        if index == self.base().index {
-            return Some(self.base());
+    pub fn position(&self, index: u64) -> Option<LogPosition> {
+        if index == self.last_included().index {
+            return Some(self.last_included());
         }
         let term = self.entry(index)?.term;
-        Some(Position { term, index })
+        Some(LogPosition { term, index })
     }
 
-    /// The entries after an index, and at most so many.
+    /// Returns up to `limit` entries that follow `index`.
     #[must_use]
-    pub fn after(&self, index: u64, most: u32) -> &[Entry<C>] {
-        let first = index.saturating_sub(self.base().index);
+    pub fn entries_after(&self, index: u64, limit: u32) -> &[LogEntry<C>] {
+        let first = index.saturating_sub(self.last_included().index);
         let first = usize::try_from(first).unwrap_or(usize::MAX);
         let entries = self.entries.get(first..).unwrap_or_default();
-        &entries[..entries.len().min(most as usize)]
+        &entries[..entries.len().min(limit as usize)]
     }
 
-    /// The members: those of the last change, committed or not (thesis §4.1).
+    /// Returns the members of the latest configuration, whether or not it is committed (thesis §4.1).
     #[must_use]
     pub fn members(&self) -> &[NodeId] {
         self.members_at(u64::MAX)
     }
 
-    /// The members as of an index.
+    /// Returns the members of the configuration as of `index`.
     #[must_use]
     pub fn members_at(&self, index: u64) -> &[NodeId] {
-        let change = self.changes.iter().rev().find(|change| **change <= index);
-        match change.and_then(|change| Some(&self.entry(*change)?.item)) {
-            Some(Item::Members(members)) => members,
+        let change = self
+            .config_indexes
+            .iter()
+            .rev()
+            .find(|change| **change <= index);
+        match change.and_then(|change| Some(&self.entry(*change)?.payload)) {
+            Some(EntryPayload::Members(members)) => members,
             _ => &self.snapshot.members,
         }
     }
 
-    /// Where the members were changed last.
+    /// Returns the index of the latest configuration entry, or of the snapshot if no such entry follows it.
     #[must_use]
-    pub fn last_change(&self) -> u64 {
-        self.changes.last().copied().unwrap_or(self.base().index)
+    pub fn last_config_index(&self) -> u64 {
+        self.config_indexes
+            .last()
+            .copied()
+            .unwrap_or(self.last_included().index)
     }
 
-    /// Where an entry that is not the leader's is, its whole term may have to go: the place before that.
+    /// Returns the index just before the first entry that has the same term as the entry at `index`.
+    ///
+    /// A follower sends this as a hint, so that the leader can skip a whole conflicting term (paper §5.3). If there is
+    /// no entry at `index`, returns the last index.
     #[must_use]
-    pub fn before_term_at(&self, index: u64) -> u64 {
-        let Some(Position { term, mut index }) = self.position(index) else {
+    pub fn index_before_term(&self, index: u64) -> u64 {
+        let Some(LogPosition { term, mut index }) = self.position(index) else {
             return self.last().index;
         };
-        while index > self.base().index && self.position(index).is_some_and(|it| it.term == term) {
+        while index > self.last_included().index
+            && self.position(index).is_some_and(|it| it.term == term)
+        {
             index -= 1;
         }
         index
     }
 }
 
-impl<C: Clone> Log<C> {
-    /// Puts entries after an index, in place of all that were there.
-    pub fn write(&mut self, after: u64, entries: Vec<Entry<C>>) {
-        let kept = after.saturating_sub(self.base().index);
+impl<C: Clone> RaftLog<C> {
+    /// Deletes all entries after index `after`, then appends `entries`.
+    pub fn truncate_and_append(&mut self, after: u64, entries: Vec<LogEntry<C>>) {
+        let kept = after.saturating_sub(self.last_included().index);
         self.entries
             .truncate(usize::try_from(kept).unwrap_or(usize::MAX));
-        self.changes.retain(|index| *index <= after);
+        self.config_indexes.retain(|index| *index <= after);
         for entry in entries {
-            if matches!(entry.item, Item::Members(_)) {
-                self.changes.push(self.last().index + 1);
+            if matches!(entry.payload, EntryPayload::Members(_)) {
+                self.config_indexes.push(self.last().index + 1);
             }
             self.entries.push(entry);
         }
     }
 
-    /// A snapshot takes the place of the entries that it stands for. What follows them stays, if they are those of this log.
+    /// Replaces a prefix of the log with `snapshot`.
+    ///
+    /// Figure 13, InstallSnapshot RPC, receiver rules 6 and 7: if the log contains the snapshot's last included entry,
+    /// retain the entries after it. Otherwise discard the entire log.
     pub fn compact(&mut self, snapshot: Snapshot) {
-        let last = snapshot.last;
+        let last = snapshot.last_included;
         let rest = match self.position(last.index) == Some(last) {
-            true => self.after(last.index, u32::MAX).to_vec(),
+            true => self.entries_after(last.index, u32::MAX).to_vec(),
             false => Vec::new(),
         };
         self.snapshot = snapshot;
-        self.write(last.index, Vec::new());
+        self.truncate_and_append(last.index, Vec::new());
         self.entries.clear();
-        self.changes.clear();
-        self.write(last.index, rest);
+        self.config_indexes.clear();
+        self.truncate_and_append(last.index, rest);
     }
 
-    /// The members before any change, which no entry says.
-    pub fn begin_with(&mut self, members: Vec<NodeId>) {
-        if self.base().index == 0 {
+    /// Sets the initial configuration, which has no log entry. Does nothing if the log has a snapshot.
+    pub fn set_initial_members(&mut self, members: Vec<NodeId>) {
+        if self.last_included().index == 0 {
             self.snapshot.members = members;
         }
     }
@@ -221,83 +238,96 @@ impl<C: Clone> Log<C> {
 mod tests {
     use super::*;
 
-    fn entries(terms: &[u64]) -> Vec<Entry<char>> {
-        let entry = |term: &u64| Entry {
+    fn entries(terms: &[u64]) -> Vec<LogEntry<char>> {
+        let entry = |term: &u64| LogEntry {
             term: *term,
-            item: Item::Command('c'),
+            payload: EntryPayload::Command('c'),
         };
         terms.iter().map(entry).collect()
     }
 
-    fn log(terms: &[u64]) -> Log<char> {
-        let mut log = Log::default();
-        log.write(0, entries(terms));
+    fn log(terms: &[u64]) -> RaftLog<char> {
+        let mut log = RaftLog::default();
+        log.truncate_and_append(0, entries(terms));
         log
     }
 
-    fn at(term: u64, index: u64) -> Position {
-        Position { term, index }
+    fn at(term: u64, index: u64) -> LogPosition {
+        LogPosition { term, index }
     }
 
-    /// The later term wins, however short the log; then the longer log (paper §5.4.1).
+    /// The log with the later last term is more up-to-date. With equal terms, the longer log is (paper §5.4.1).
     #[test]
-    fn the_last_entry_says_which_log_is_more_up_to_date() {
+    fn last_entry_determines_more_up_to_date_log() {
         assert!(log(&[1, 2]).last() > log(&[1, 1, 1]).last());
         assert!(log(&[1, 2, 2]).last() > log(&[1, 2]).last());
         assert_eq!(log(&[]).last(), at(0, 0));
     }
 
     #[test]
-    fn what_is_written_replaces_all_that_was_after_it() {
+    fn append_truncates_existing_suffix() {
         let mut log = log(&[1, 1, 1, 1]);
-        log.write(2, entries(&[2]));
+        log.truncate_and_append(2, entries(&[2]));
         assert_eq!(log.last(), at(2, 3));
         assert_eq!(log.position(2), Some(at(1, 2)));
         assert_eq!(log.position(4), None);
     }
 
     #[test]
-    fn a_snapshot_keeps_what_follows_it_only_if_it_is_of_the_same_log() {
+    fn snapshot_retains_suffix_only_if_last_included_entry_matches() {
         let snapshot = |term| Snapshot {
-            last: at(term, 2),
+            last_included: at(term, 2),
             ..Snapshot::default()
         };
         let mut same = log(&[1, 1, 1]);
         same.compact(snapshot(1));
-        assert_eq!((same.base(), same.last()), (at(1, 2), at(1, 3)));
-        assert_eq!(same.position(1), None, "it is compacted");
+        assert_eq!((same.last_included(), same.last()), (at(1, 2), at(1, 3)));
+        assert_eq!(same.position(1), None, "entry 1 is compacted");
         let mut other = log(&[1, 1, 1]);
         other.compact(snapshot(2));
-        assert_eq!((other.base(), other.last()), (at(2, 2), at(2, 2)));
+        assert_eq!((other.last_included(), other.last()), (at(2, 2), at(2, 2)));
     }
 
-    /// A change counts as soon as it is in the log, and no longer when it is cut off (thesis §4.1).
+    /// A configuration takes effect when it is appended, and is rolled back if its entry is truncated (thesis §4.1).
     #[test]
-    fn the_members_are_those_of_the_last_change_in_the_log() {
+    fn latest_configuration_entry_determines_members() {
         let members = |last: u32| -> Vec<NodeId> { (0..last).map(NodeId).collect() };
         let mut log = log(&[1]);
-        log.begin_with(members(3));
-        let change = |last| Entry {
+        log.set_initial_members(members(3));
+        let change = |last| LogEntry {
             term: 1,
-            item: Item::Members(members(last)),
+            payload: EntryPayload::Members(members(last)),
         };
-        log.write(1, alloc::vec![change(4), change(5)]);
-        assert_eq!((log.members(), log.last_change()), (&members(5)[..], 3));
-        log.write(2, Vec::new());
-        assert_eq!((log.members(), log.last_change()), (&members(4)[..], 2));
+        log.truncate_and_append(1, alloc::vec![change(4), change(5)]);
+        assert_eq!(
+            (log.members(), log.last_config_index()),
+            (&members(5)[..], 3)
+        );
+        log.truncate_and_append(2, Vec::new());
+        assert_eq!(
+            (log.members(), log.last_config_index()),
+            (&members(4)[..], 2)
+        );
         log.compact(Snapshot {
-            last: at(1, 2),
+            last_included: at(1, 2),
             members: members(4),
             state: Vec::new(),
         });
-        assert_eq!((log.members(), log.last_change()), (&members(4)[..], 2));
+        assert_eq!(
+            (log.members(), log.last_config_index()),
+            (&members(4)[..], 2)
+        );
     }
 
     #[test]
-    fn a_follower_names_the_place_before_a_term_that_does_not_fit() {
+    fn reject_hint_skips_conflicting_term() {
         let log = log(&[1, 1, 2, 2, 2]);
-        assert_eq!(log.before_term_at(5), 2);
-        assert_eq!(log.before_term_at(2), 0);
-        assert_eq!(log.before_term_at(9), 5, "nothing is there");
+        assert_eq!(log.index_before_term(5), 2);
+        assert_eq!(log.index_before_term(2), 0);
+        assert_eq!(
+            log.index_before_term(9),
+            5,
+            "index 9 is past the end of the log"
+        );
     }
 }

@@ -1,34 +1,42 @@
-//! Members come and go one at a time, so that any two majorities have a member in common (thesis §4.1 to §4.3).
+//! Single-server membership changes (thesis §4.1 to §4.3). Adding or removing one server at a time guarantees that any
+//! majority of the old configuration overlaps any majority of the new one.
 //!
-//! As the thesis first had it that was not enough: two leaders could each begin a change that the other knew nothing of. So a leader
-//! changes nothing before it has committed an entry of its own term (Ongaro 2015, "Bug in single-server membership changes").
+//! The algorithm in the thesis has a bug: two leaders can each start a change that the other does not know about. As a
+//! fix, a leader starts no change until it has committed an entry from its current term (Ongaro 2015, "Bug in
+//! single-server membership changes").
 
 use sim_core::kernel::prelude::*;
 
 use super::bug::Bug;
 use super::layer::{Raft, Role};
-use super::log::Item;
-use super::message::Order;
-use super::progress::Progress;
+use super::log::EntryPayload;
+use super::message::ClientRequest;
+use super::progress::FollowerProgress;
 
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
-    /// The leader is asked to change the members by one.
-    pub(super) fn change(&mut self, node: NodeId, joins: bool, fx: &mut impl Effects<Self>) {
-        let Role::Leader(leadership) = &self.role else {
+    /// Adds `node` to the configuration if `joins` is true, and removes it otherwise. Only the leader acts on the
+    /// request.
+    pub(super) fn change_membership(
+        &mut self,
+        node: NodeId,
+        joins: bool,
+        fx: &mut impl Effects<Self>,
+    ) {
+        let Role::Leader(leader) = &self.role else {
             return;
         };
-        let mut members = self.stable.log.members().to_vec();
+        let mut members = self.persistent.log.members().to_vec();
         let is_redundant = members.contains(&node) == joins;
-        if is_redundant && self.stable.log.last_change() > self.commit {
+        if is_redundant && self.persistent.log.last_config_index() > self.commit_index {
             return;
         }
-        let is_ready =
-            self.commit >= leadership.first || self.settings.has(Bug::ChangesMembersTooSoon);
-        if !is_ready || self.stable.log.last_change() > self.commit {
+        let is_ready = self.commit_index >= leader.first_index_of_term
+            || self.settings.has_bug(Bug::ChangesMembersTooSoon);
+        if !is_ready || self.persistent.log.last_config_index() > self.commit_index {
             return fx.mark("change_postponed");
         }
         match joins {
-            // The unchanged configuration is appended, because only a committed entry stops the requester's retries.
+            // Append the unchanged configuration, because only a committed entry stops the requester's retries.
             _ if is_redundant => (),
             true => members.push(node),
             false => members.retain(|member| *member != node),
@@ -37,34 +45,40 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             if !is_redundant {
                 fx.mark("membership_changed");
             }
-            self.append(Item::Members(members), fx);
+            self.append_entry(EntryPayload::Members(members), fx);
         }
     }
 
-    /// A change counts as soon as it is in the log: the leader takes care of those who are members now.
-    pub(super) fn renew_peers(&mut self, fx: &mut impl Effects<Self>) {
-        let (me, log) = (fx.me(), &self.stable.log);
-        if let Role::Leader(leadership) = &mut self.role {
+    /// Updates the leader's set of followers to match the latest configuration, which takes effect as soon as it is in
+    /// the log.
+    pub(super) fn update_peers(&mut self, fx: &mut impl Effects<Self>) {
+        let (me, log) = (fx.me(), &self.persistent.log);
+        if let Role::Leader(leader) = &mut self.role {
             let members = log.members();
-            let peers = &mut leadership.peers;
+            let peers = &mut leader.peers;
             peers.retain(|peer, _| members.contains(peer));
             for member in members.iter().filter(|member| **member != me) {
-                let new = || Progress::new(log.last().index);
+                let new = || FollowerProgress::new(log.last().index);
                 peers.entry(*member).or_insert_with(new);
             }
         }
     }
 
-    /// A change is committed. A leader that is no member any more has done its last duty (thesis §4.2.2).
-    pub(super) fn on_members(&mut self, members: &[NodeId], fx: &mut impl Effects<Self>) {
-        self.wanted.retain(|order| match order {
-            Order::Command(_) => true,
-            Order::Add(node) => !members.contains(node),
-            Order::Remove(node) => members.contains(node),
+    /// Handles a committed configuration entry. Completes the pending requests that it satisfies. A leader that is no
+    /// longer a member steps down (thesis §4.2.2).
+    pub(super) fn on_configuration_committed(
+        &mut self,
+        members: &[NodeId],
+        fx: &mut impl Effects<Self>,
+    ) {
+        self.pending_requests.retain(|request| match request {
+            ClientRequest::Command(_) => true,
+            ClientRequest::Add(node) => !members.contains(node),
+            ClientRequest::Remove(node) => members.contains(node),
         });
-        let is_latest = self.stable.log.last_change() <= self.commit;
-        if self.leads() && is_latest && !members.contains(&fx.me()) {
-            self.follow(self.stable.term, None, fx);
+        let is_latest = self.persistent.log.last_config_index() <= self.commit_index;
+        if self.is_leader() && is_latest && !members.contains(&fx.me()) {
+            self.become_follower(self.persistent.current_term, None, fx);
         }
     }
 }

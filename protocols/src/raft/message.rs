@@ -1,4 +1,4 @@
-//! What travels between members, and the names of timers.
+//! Raft messages and timers.
 
 use core::fmt;
 
@@ -7,247 +7,274 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use super::log::{Entry, Item, Position, Snapshot};
+use super::log::{EntryPayload, LogEntry, LogPosition, Snapshot};
 
-/// What members say to each other.
+/// A message between Raft servers. Each RPC of the paper is a request message and a response message.
+///
+/// The paper's `candidate_id` and `leader_id` arguments are omitted, because the link reports the sender.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message<C> {
-    /// Would you vote for me, if I were a candidate in this term?
+    /// `PreVote` request: asks whether the receiver would vote for the sender (thesis §9.6).
     PreVote {
-        /// The term that would be.
+        /// The term that the sender would start: its `current_term` + 1.
         term: u64,
-        /// The last entry of the asker's log.
-        last: Position,
+        /// `last_log_index` and `last_log_term` of the sender.
+        last_log: LogPosition,
     },
-    /// The answer.
+    /// Response to `PreVote`.
     PreVoted {
-        /// The term that would be; that of the answerer if the answer is no.
+        /// The requested term if the pre-vote is granted, and otherwise the responder's `current_term`.
         term: u64,
-        /// Yes or no.
-        granted: bool,
+        /// Whether the responder would vote for the requester.
+        vote_granted: bool,
     },
-    /// Vote for me.
+    /// Arguments of the `RequestVote` RPC (Figure 2), which a candidate sends to gather votes.
     RequestVote {
         /// The candidate's term.
         term: u64,
-        /// The last entry of its log.
-        last: Position,
+        /// The candidate's last log entry: `last_log_index` and `last_log_term`.
+        last_log: LogPosition,
     },
-    /// The answer.
+    /// Results of the `RequestVote` RPC (Figure 2).
     Voted {
-        /// The voter's term.
+        /// The voter's `current_term`, for the candidate to update itself.
         term: u64,
-        /// Whether it has the vote.
-        granted: bool,
+        /// Whether the candidate received the vote.
+        vote_granted: bool,
     },
-    /// From the leader: append these entries; without any it is a heartbeat.
+    /// Arguments of the `AppendEntries` RPC (Figure 2), which the leader sends to replicate entries and as a heartbeat.
     Append {
         /// The leader's term.
         term: u64,
-        /// The entry before them.
-        prev: Position,
-        /// The entries.
-        entries: Vec<Entry<C>>,
-        /// What the leader has committed.
-        commit: u64,
-        /// How often the leader had asked all members whether it leads.
+        /// The entry immediately before the new ones: `prev_log_index` and `prev_log_term`.
+        prev_log: LogPosition,
+        /// The entries to store. Empty for a heartbeat.
+        entries: Vec<LogEntry<C>>,
+        /// The leader's `commit_index`.
+        leader_commit: u64,
+        /// The leader's current heartbeat round. The response echoes it, which lets the leader confirm reads and detect
+        /// lost entries.
         round: u64,
     },
-    /// From the leader: the beginning of the log is gone, this has taken its place.
+    /// Arguments of the `InstallSnapshot` RPC (Figure 13), for a snapshot that fits in one message. The leader sends it
+    /// when it has compacted entries that the follower needs.
     Install {
         /// The leader's term.
         term: u64,
-        /// What has become of the entries.
+        /// The complete snapshot.
         snapshot: Snapshot,
-        /// As in an append.
+        /// The leader's current heartbeat round.
         round: u64,
     },
-    /// The answer to both.
+    /// Results of the `AppendEntries` RPC (Figure 2). Also the response to `InstallSnapshot` and
+    /// `InstallSnapshotChunk`.
     Appended {
-        /// The follower's term.
+        /// The follower's `current_term`, for the leader to update itself.
         term: u64,
-        /// What became of it.
-        outcome: Outcome,
-        /// As in what it answers.
+        /// The paper's `success` flag, extended with the index that it refers to.
+        result: AppendResult,
+        /// The heartbeat round of the request.
         round: u64,
     },
-    /// To the leader: somebody wants this.
-    Submit(Order<C>),
-    /// From the leader: a part of a snapshot that is too large for one message.
+    /// A client request that another server forwards to the leader.
+    Submit(ClientRequest<C>),
+    /// Arguments of the `InstallSnapshot` RPC (Figure 13), for one chunk of a snapshot that is too large for one
+    /// message.
     Piece {
         /// The leader's term.
         term: u64,
-        /// The snapshot, with these bytes of its state only.
-        part: Snapshot,
-        /// Where they begin.
+        /// The snapshot's metadata. Its `state` holds only the bytes of this chunk.
+        chunk: Snapshot,
+        /// Byte offset of the chunk in the snapshot.
         offset: u64,
-        /// How many bytes the whole state has.
-        size: u64,
-        /// As in an append.
+        /// Total size of the snapshot's state in bytes. The receiver uses it instead of the paper's `done` flag.
+        total_size: u64,
+        /// The leader's current heartbeat round.
         round: u64,
     },
 }
 
-/// No term and no index is greater: nobody counts so far.
-const GREATEST: u64 = 1 << 62;
+/// Upper bound for terms, indexes and other counters in a valid message. No real run reaches it.
+const MAX_COUNTER: u64 = 1 << 62;
 
 impl<C> Message<C> {
-    /// Could a member of a cluster of so many processes have sent it? Nothing else is handled.
+    /// Returns whether a server in a cluster of `nodes` nodes could have sent this message. Servers drop invalid
+    /// messages.
     #[must_use]
-    pub fn is_possible(&self, nodes: u32) -> bool {
-        let exist = |members: &[NodeId]| members.iter().all(|member| member.0 < nodes);
-        let is_reached = |numbers: &[u64]| numbers.iter().all(|number| *number <= GREATEST);
+    pub fn is_valid(&self, nodes: u32) -> bool {
+        let all_exist = |members: &[NodeId]| members.iter().all(|member| member.0 < nodes);
+        let in_range = |numbers: &[u64]| numbers.iter().all(|number| *number <= MAX_COUNTER);
         match self {
-            Message::PreVote { term, last } | Message::RequestVote { term, last } => {
-                is_reached(&[*term, last.term, last.index])
+            Message::PreVote { term, last_log } | Message::RequestVote { term, last_log } => {
+                in_range(&[*term, last_log.term, last_log.index])
             }
-            Message::PreVoted { term, .. } | Message::Voted { term, .. } => is_reached(&[*term]),
+            Message::PreVoted { term, .. } | Message::Voted { term, .. } => in_range(&[*term]),
             Message::Append {
                 term,
-                prev,
+                prev_log,
                 entries,
-                commit,
+                leader_commit,
                 round,
             } => {
-                let is_entry = |entry: &Entry<C>| match &entry.item {
-                    Item::Members(members) => entry.term <= *term && exist(members),
+                let is_valid_entry = |entry: &LogEntry<C>| match &entry.payload {
+                    EntryPayload::Members(members) => entry.term <= *term && all_exist(members),
                     _ => entry.term <= *term,
                 };
-                is_reached(&[*term, prev.index, *commit, *round]) && entries.iter().all(is_entry)
+                in_range(&[*term, prev_log.index, *leader_commit, *round])
+                    && entries.iter().all(is_valid_entry)
             }
             Message::Install {
                 term,
                 snapshot,
                 round,
             } => {
-                is_reached(&[*term, snapshot.last.term, snapshot.last.index, *round])
-                    && exist(&snapshot.members)
+                in_range(&[
+                    *term,
+                    snapshot.last_included.term,
+                    snapshot.last_included.index,
+                    *round,
+                ]) && all_exist(&snapshot.members)
             }
             Message::Piece {
                 term,
-                part,
+                chunk,
                 offset,
-                size,
+                total_size,
                 round,
             } => {
-                is_reached(&[*term, part.last.term, part.last.index, *size, *round])
-                    && exist(&part.members)
-                    && part.state.len() as u64 <= size.saturating_sub(*offset)
+                in_range(&[
+                    *term,
+                    chunk.last_included.term,
+                    chunk.last_included.index,
+                    *total_size,
+                    *round,
+                ]) && all_exist(&chunk.members)
+                    && chunk.state.len() as u64 <= total_size.saturating_sub(*offset)
             }
             Message::Appended {
                 term,
-                outcome,
+                result,
                 round,
-            } => match outcome {
-                Outcome::Matches(index) | Outcome::Holds(index) => {
-                    is_reached(&[*term, *round, *index])
+            } => match result {
+                AppendResult::Matches(index) | AppendResult::Holds(index) => {
+                    in_range(&[*term, *round, *index])
                 }
-                Outcome::Rejected { at, hint } => is_reached(&[*term, *round, *at, *hint]),
+                AppendResult::Rejected {
+                    rejected_index,
+                    reject_hint,
+                } => in_range(&[*term, *round, *rejected_index, *reject_hint]),
             },
-            Message::Submit(Order::Add(node) | Order::Remove(node)) => exist(&[*node]),
-            Message::Submit(Order::Command(_)) => true,
+            Message::Submit(ClientRequest::Add(node) | ClientRequest::Remove(node)) => {
+                all_exist(&[*node])
+            }
+            Message::Submit(ClientRequest::Command(_)) => true,
         }
     }
 }
 
-/// What became of an append.
+/// The result of an `AppendEntries` or `InstallSnapshot` request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Outcome {
-    /// The follower's log is the leader's up to this index.
+pub enum AppendResult {
+    /// Success: the follower's log matches the leader's up to this index.
     Matches(u64),
-    /// It has another entry there, or none.
+    /// Failure: the follower has no entry that matches `prev_log_index` and `prev_log_term`, or the request's term is
+    /// stale.
     Rejected {
-        /// Where.
-        at: u64,
-        /// It may fit up to here.
-        hint: u64,
+        /// The `prev_log_index` of the rejected request.
+        rejected_index: u64,
+        /// The highest index at which the logs may still match.
+        reject_hint: u64,
     },
-    /// It has so many bytes of a snapshot.
+    /// The follower has received this many bytes of an incomplete snapshot.
     Holds(u64),
 }
 
-/// What somebody wants the leader to append.
+/// A request for the leader to append an entry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Order<C> {
-    /// This command.
+pub enum ClientRequest<C> {
+    /// Appends a command.
     Command(C),
-    /// One member more.
+    /// Adds a server to the configuration (`AddServer` in the thesis).
     Add(NodeId),
-    /// One member less.
+    /// Removes a server from the configuration (`RemoveServer` in the thesis).
     Remove(NodeId),
 }
 
 impl<C: fmt::Display> fmt::Display for Message<C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let yes = |granted: &bool| if *granted { "yes" } else { "no" };
+        let yes_or_no = |vote_granted: &bool| if *vote_granted { "yes" } else { "no" };
         match self {
-            Message::PreVote { term, last } => write!(f, "PreVote{{term {term}, log {last}}}"),
-            Message::PreVoted { term, granted } => {
-                write!(f, "PreVoted{{term {term}, {}}}", yes(granted))
+            Message::PreVote { term, last_log } => {
+                write!(f, "PreVote{{term {term}, log {last_log}}}")
             }
-            Message::RequestVote { term, last } => {
-                write!(f, "RequestVote{{term {term}, log {last}}}")
+            Message::PreVoted { term, vote_granted } => {
+                write!(f, "PreVoted{{term {term}, {}}}", yes_or_no(vote_granted))
             }
-            Message::Voted { term, granted } => write!(f, "Voted{{term {term}, {}}}", yes(granted)),
+            Message::RequestVote { term, last_log } => {
+                write!(f, "RequestVote{{term {term}, log {last_log}}}")
+            }
+            Message::Voted { term, vote_granted } => {
+                write!(f, "Voted{{term {term}, {}}}", yes_or_no(vote_granted))
+            }
             Message::Append {
                 term,
-                prev,
+                prev_log,
                 entries,
-                commit,
+                leader_commit,
                 ..
             } => {
-                write!(f, "Append{{term {term}, after {prev}")?;
+                write!(f, "Append{{term {term}, after {prev_log}")?;
                 for entry in entries {
                     write!(f, ", {entry}")?;
                 }
-                write!(f, ", commit {commit}}}")
+                write!(f, ", commit {leader_commit}}}")
             }
             Message::Install { term, snapshot, .. } => {
                 write!(f, "Install{{term {term}, {snapshot}}}")
             }
             Message::Piece {
                 term,
-                part,
+                chunk,
                 offset,
-                size,
+                total_size,
                 ..
             } => {
-                let end = offset.saturating_add(part.state.len() as u64);
+                let end = offset.saturating_add(chunk.state.len() as u64);
                 write!(
                     f,
-                    "Piece{{term {term}, {part}, {offset} to {end} of {size}}}"
+                    "Piece{{term {term}, {chunk}, {offset} to {end} of {total_size}}}"
                 )
             }
-            Message::Appended { term, outcome, .. } => match outcome {
-                Outcome::Holds(bytes) => write!(f, "Appended{{term {term}, holds {bytes}}}"),
-                Outcome::Matches(index) => write!(f, "Appended{{term {term}, up to {index}}}"),
-                Outcome::Rejected { at, .. } => {
-                    write!(f, "Appended{{term {term}, not after {at}}}")
+            Message::Appended { term, result, .. } => match result {
+                AppendResult::Holds(bytes) => write!(f, "Appended{{term {term}, holds {bytes}}}"),
+                AppendResult::Matches(index) => write!(f, "Appended{{term {term}, up to {index}}}"),
+                AppendResult::Rejected { rejected_index, .. } => {
+                    write!(f, "Appended{{term {term}, not after {rejected_index}}}")
                 }
             },
-            Message::Submit(order) => write!(f, "Submit{{{order}}}"),
+            Message::Submit(request) => write!(f, "Submit{{{request}}}"),
         }
     }
 }
 
-impl<C: fmt::Display> fmt::Display for Order<C> {
+impl<C: fmt::Display> fmt::Display for ClientRequest<C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Order::Command(command) => command.fmt(f),
-            Order::Add(node) => write!(f, "add {node}"),
-            Order::Remove(node) => write!(f, "remove {node}"),
+            ClientRequest::Command(command) => command.fmt(f),
+            ClientRequest::Add(node) => write!(f, "add {node}"),
+            ClientRequest::Remove(node) => write!(f, "remove {node}"),
         }
     }
 }
 
-/// The timers of a member.
+/// The timers of a Raft server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Timer {
-    /// A follower or candidate has heard of no leader for too long; a leader looks whether it still hears from a majority.
+    /// The election timeout. On a leader, it triggers the quorum check.
     Election,
-    /// A leader says that it is there.
+    /// The leader's heartbeat interval.
     Heartbeat,
-    /// What was asked for is still not committed: once more.
+    /// The retry timeout for client requests that are not committed yet.
     Submit,
 }
 

@@ -1,87 +1,93 @@
-//! How far a follower has come, as its leader knows (paper, fig. 2: volatile state on leaders; thesis §10.2.1).
+//! Replication progress of each follower (paper, Figure 2, volatile state on leaders; thesis §10.2.1).
 
-/// A follower, seen by its leader.
+/// The leader's view of one follower.
 ///
-/// Where its log meets the leader's is not known at first: the leader *probes*, with one message at a time. Once it knows, it sends
-/// entries as they come, and does not wait for acknowledgements before a window is full.
+/// At first the leader does not know where the two logs match, so it *probes* with one message at a time. After the
+/// first success it pipelines entries: it sends them without waiting for acknowledgments until the window is full.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Progress {
-    /// Its log is the leader's up to here.
-    pub matched: u64,
-    /// What it is sent next.
-    pub next: u64,
-    /// Whether `next` is a guess.
-    pub probes: bool,
-    /// The last [round](super::message::Message::Append) that it has answered.
-    pub answered: u64,
-    /// The round in which entries were sent last.
-    pub sent: u64,
-    /// It has so many bytes of the leader's snapshot, which it is being sent piece by piece.
-    pub holds: u64,
-    /// It has said something since the leader last looked.
-    pub is_there: bool,
+pub struct FollowerProgress {
+    /// Index of the highest entry known to be replicated on the follower. Starts at 0.
+    pub match_index: u64,
+    /// Index of the next entry to send to the follower. Starts at the leader's last log index + 1.
+    pub next_index: u64,
+    /// Whether the leader is still searching for the correct `next_index`.
+    pub is_probing: bool,
+    /// The latest heartbeat round that the follower has acknowledged.
+    pub acked_round: u64,
+    /// The heartbeat round in which the leader last sent entries.
+    pub sent_round: u64,
+    /// Number of snapshot bytes that the follower has acknowledged during a chunked transfer.
+    pub snapshot_offset: u64,
+    /// Whether the follower has responded since the last quorum check.
+    pub recently_active: bool,
 }
 
-impl Progress {
-    /// Of a follower from which nothing has been heard; the leader's log ends at `last`.
+impl FollowerProgress {
+    /// Creates the initial progress for a leader whose log ends at `last_log_index`.
     #[must_use]
-    pub const fn new(last: u64) -> Self {
-        Progress {
-            matched: 0,
-            next: last + 1,
-            probes: true,
-            answered: 0,
-            sent: 0,
-            holds: 0,
-            is_there: true,
+    pub const fn new(last_log_index: u64) -> Self {
+        FollowerProgress {
+            match_index: 0,
+            next_index: last_log_index + 1,
+            is_probing: true,
+            acked_round: 0,
+            sent_round: 0,
+            snapshot_offset: 0,
+            recently_active: true,
         }
     }
 
-    /// May entries be sent, although those before have not been acknowledged?
+    /// Returns whether the leader may send more entries before the ones in flight are acknowledged.
     #[must_use]
-    pub const fn has_room(&self, window: u32) -> bool {
-        !self.probes && self.next <= self.matched + window as u64
+    pub const fn has_window_capacity(&self, window: u32) -> bool {
+        !self.is_probing && self.next_index <= self.match_index + window as u64
     }
 
-    /// Its log is the leader's up to `index`, it says.
-    pub fn matches(&mut self, index: u64) {
-        self.matched = self.matched.max(index);
-        self.holds = 0;
-        self.next = match self.probes {
-            true => self.matched + 1,
-            false => self.next.max(self.matched + 1),
+    /// Records that the follower's log matches the leader's up to `index`.
+    ///
+    /// Figure 2, rules for leaders, rule 3: if `AppendEntries` succeeds, update `next_index` and `match_index`.
+    pub fn on_success(&mut self, index: u64) {
+        self.match_index = self.match_index.max(index);
+        self.snapshot_offset = 0;
+        self.next_index = match self.is_probing {
+            true => self.match_index + 1,
+            false => self.next_index.max(self.match_index + 1),
         };
-        self.probes = false;
+        self.is_probing = false;
     }
 
-    /// It has rejected entries after `at`, and proposes to go on after `hint`. False if that says nothing new: it is about a
-    /// message that another has overtaken.
-    pub fn rejects(&mut self, at: u64, hint: u64) -> bool {
-        let is_late = match self.probes {
-            true => at + 1 != self.next,
-            false => at <= self.matched,
+    /// Lowers `next_index` after a rejection, using the follower's hint. Returns `false` if the rejection is stale or
+    /// changes nothing.
+    pub fn on_rejection(&mut self, rejected_index: u64, reject_hint: u64) -> bool {
+        let is_stale = match self.is_probing {
+            true => rejected_index + 1 != self.next_index,
+            false => rejected_index <= self.match_index,
         };
-        let next = at.min(hint + 1).max(self.matched + 1);
-        // A follower that has lost its disk rejects the same probe forever. Heartbeats repeat it.
-        if is_late || self.probes && next == self.next {
+        let next_index = rejected_index
+            .min(reject_hint + 1)
+            .max(self.match_index + 1);
+        // A follower that has lost its disk rejects the same probe forever. Retry only with the next heartbeat.
+        if is_stale || self.is_probing && next_index == self.next_index {
             return false;
         }
-        (self.next, self.probes) = (next, true);
+        (self.next_index, self.is_probing) = (next_index, true);
         true
     }
 
-    /// It has so many bytes of the snapshot. True if the next piece may follow at once: if it has fewer than before, that may be a
-    /// late message, and the next heartbeat will tell.
-    pub const fn received(&mut self, bytes: u64) -> bool {
-        let is_more = bytes > self.holds;
-        self.holds = bytes;
-        is_more
+    /// Records that the follower has `bytes` bytes of the snapshot. Returns whether to send the next chunk immediately.
+    ///
+    /// A count that has not increased may come from a stale response, so the next chunk then waits for the heartbeat.
+    pub const fn on_chunk_acked(&mut self, bytes: u64) -> bool {
+        let has_advanced = bytes > self.snapshot_offset;
+        self.snapshot_offset = bytes;
+        has_advanced
     }
 
-    /// Has what was sent been lost? Then the follower has answered a later round and not that.
+    /// Returns whether entries in flight appear to be lost: the follower has acknowledged a later `round`, but not the
+    /// entries.
     #[must_use]
-    pub const fn has_lost(&self, round: u64) -> bool {
-        !self.probes && self.matched + 1 < self.next && self.sent < round
+    pub const fn has_lost_entries(&self, round: u64) -> bool {
+        !self.is_probing && self.match_index + 1 < self.next_index && self.sent_round < round
     }
 }
 
@@ -90,36 +96,42 @@ mod tests {
     use super::*;
 
     #[test]
-    fn probes_until_the_logs_meet_and_then_fills_the_window() {
-        let mut progress = Progress::new(9);
-        assert!(!progress.has_room(4), "one probe at a time");
-        assert!(progress.rejects(9, 3));
-        assert_eq!(progress.next, 4);
-        progress.matches(3);
-        progress.next = 8;
-        assert!(!progress.has_room(4), "4 to 7 are on their way");
-        progress.matches(4);
-        assert!(progress.has_room(4));
+    fn probes_until_logs_match_then_pipelines() {
+        let mut progress = FollowerProgress::new(9);
+        assert!(
+            !progress.has_window_capacity(4),
+            "only one probe is in flight at a time"
+        );
+        assert!(progress.on_rejection(9, 3));
+        assert_eq!(progress.next_index, 4);
+        progress.on_success(3);
+        progress.next_index = 8;
+        assert!(
+            !progress.has_window_capacity(4),
+            "entries 4 to 7 are in flight"
+        );
+        progress.on_success(4);
+        assert!(progress.has_window_capacity(4));
     }
 
-    /// Messages overtake each other: nothing that comes late undoes what was acknowledged.
+    /// The network can reorder responses. A stale response must not undo acknowledged progress.
     #[test]
-    fn nothing_that_comes_late_counts() {
-        let mut progress = Progress::new(9);
-        progress.matches(9);
-        assert!(!progress.rejects(7, 2));
-        progress.matches(5);
-        assert_eq!((progress.matched, progress.next), (9, 10));
+    fn ignores_stale_responses() {
+        let mut progress = FollowerProgress::new(9);
+        progress.on_success(9);
+        assert!(!progress.on_rejection(7, 2));
+        progress.on_success(5);
+        assert_eq!((progress.match_index, progress.next_index), (9, 10));
     }
 
     #[test]
-    fn entries_are_lost_if_a_later_round_is_answered_before_them() {
-        let mut progress = Progress::new(0);
-        progress.matches(0);
-        (progress.next, progress.sent) = (3, 7);
-        assert!(!progress.has_lost(7));
-        assert!(progress.has_lost(8));
-        progress.matches(2);
-        assert!(!progress.has_lost(8));
+    fn detects_lost_entries_when_later_round_is_acked() {
+        let mut progress = FollowerProgress::new(0);
+        progress.on_success(0);
+        (progress.next_index, progress.sent_round) = (3, 7);
+        assert!(!progress.has_lost_entries(7));
+        assert!(progress.has_lost_entries(8));
+        progress.on_success(2);
+        assert!(!progress.has_lost_entries(8));
     }
 }

@@ -1,8 +1,12 @@
-//! Reads without an entry in the log (thesis §6.4): a leader has to make sure that it leads.
+//! Linearizable reads that bypass the log (thesis §6.4). Before it serves a read, the leader must confirm that it is
+//! still the leader.
 //!
-//! With `ReadIndex` it asks all members and waits for a majority; requests that come in the meantime share the next round. With a lease
-//! it may answer at once for as long as a majority has promised to elect nobody else: an election timeout from the *beginning* of
-//! the last round that a majority has answered, less a margin for clocks that differ.
+//! With `ReadIndex`, the leader sends a round of heartbeats and waits for a majority to respond. Reads that arrive in
+//! the meantime share the next round.
+//!
+//! With leases, the leader serves reads immediately while its lease is valid, because a majority will not vote for
+//! another server during that time. The lease lasts for the minimum election timeout, minus a margin for clock drift.
+//! It is measured from the *start* of the last round that a majority acknowledged.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -12,90 +16,103 @@ use sim_core::kernel::prelude::*;
 use super::bug::Bug;
 use super::layer::{Raft, Role};
 use super::message::Timer;
-use super::settings::Reads;
-use crate::replicated_log::Notice;
+use super::settings::ReadMode;
+use crate::replicated_log::LogIndication;
 
-/// What waits until the leader knows that it leads.
+/// Reads that wait for the leader to confirm its leadership, and the state of its lease.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct PendingReads {
-    /// The requests, each with the round that has to be answered.
+    /// The id of each pending read, and the heartbeat round that a majority must acknowledge first.
     waiting: VecDeque<(u32, u64)>,
-    /// When rounds began that no majority has answered.
-    rounds: VecDeque<(u64, LocalTime)>,
-    /// When the last one began that a majority has answered.
-    led_at: Option<LocalTime>,
+    /// Start times of the rounds that a majority has not acknowledged yet.
+    unconfirmed_rounds: VecDeque<(u64, LocalTime)>,
+    /// Start time of the last round that a majority acknowledged.
+    lease_start: Option<LocalTime>,
 }
 
 impl PendingReads {
-    /// A round begins.
-    pub(super) fn begin(&mut self, round: u64, now: LocalTime) {
-        self.rounds.push_back((round, now));
+    /// Records the start of a heartbeat round.
+    pub(super) fn start_round(&mut self, round: u64, now: LocalTime) {
+        self.unconfirmed_rounds.push_back((round, now));
     }
 
-    /// A majority has answered the rounds up to this one.
+    /// Records that a majority has acknowledged all rounds up to `round`.
     fn confirm(&mut self, round: u64) {
-        while let Some((_, at)) = self.rounds.front().filter(|(first, _)| *first <= round) {
-            self.led_at = Some(*at);
-            self.rounds.pop_front();
+        while let Some((_, at)) = self
+            .unconfirmed_rounds
+            .front()
+            .filter(|(first, _)| *first <= round)
+        {
+            self.lease_start = Some(*at);
+            self.unconfirmed_rounds.pop_front();
         }
     }
 }
 
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
-    /// Somebody wants to read. Who does not lead does not answer.
-    pub(super) fn on_read(&mut self, number: u32, fx: &mut impl Effects<Self>) {
+    /// Handles a linearizable read. Only the leader responds. Other servers ignore the request.
+    pub(super) fn on_read(&mut self, read_id: u32, fx: &mut impl Effects<Self>) {
         let now = fx.monotonic();
-        let Role::Leader(leadership) = &mut self.role else {
+        let Role::Leader(leader) = &mut self.role else {
             return;
         };
-        let round = leadership.round;
-        let lease = self.settings.election_min.as_nanos();
+        let round = leader.round;
+        let lease = self.settings.election_timeout_min.as_nanos();
         let lease = lease.saturating_sub(self.settings.lease_margin.as_nanos());
-        let until = leadership
+        let lease_end = leader
             .reads
-            .led_at
-            .map(|at| at.after(Span::from_nanos(lease)));
-        let has_lease =
-            self.settings.reads == Reads::Lease && until.is_some_and(|until| now < until);
-        if self.settings.has(Bug::ReadsAtOnce) || (has_lease && self.commit >= leadership.first) {
-            return fx.indicate(Notice::Readable(number));
+            .lease_start
+            .map(|at| at.after(SimDuration::from_nanos(lease)));
+        let has_lease = self.settings.read_mode == ReadMode::Lease
+            && lease_end.is_some_and(|lease_end| now < lease_end);
+        if self.settings.has_bug(Bug::ReadsAtOnce)
+            || (has_lease && self.commit_index >= leader.first_index_of_term)
+        {
+            return fx.indicate(LogIndication::Readable(read_id));
         }
-        let waiting = &mut leadership.reads.waiting;
-        let is_first = waiting.iter().all(|(_, of)| *of > round);
-        waiting.push_back((number, round + 1));
-        if is_first {
-            self.beat(fx);
+        let waiting = &mut leader.reads.waiting;
+        let no_round_in_flight = waiting.iter().all(|(_, read_round)| *read_round > round);
+        waiting.push_back((read_id, round + 1));
+        if no_round_in_flight {
+            self.broadcast_heartbeat(fx);
         }
         self.confirm_reads(fx);
     }
 
-    /// Answers those that waited for a majority. What was committed by earlier leaders is known only once an entry of this one is.
+    /// Completes the reads whose round a majority has acknowledged.
+    ///
+    /// Reads also wait until the leader has committed an entry from its own term. Until then, its `commit_index` may be
+    /// behind that of earlier leaders.
     pub(super) fn confirm_reads(&mut self, fx: &mut impl Effects<Self>) {
-        let (me, members) = (fx.me(), self.stable.log.members());
-        let Role::Leader(leadership) = &mut self.role else {
+        let (me, members) = (fx.me(), self.persistent.log.members());
+        let Role::Leader(leader) = &mut self.role else {
             return;
         };
-        let answered = |member: &NodeId| match leadership.peers.get(member) {
-            Some(peer) => peer.answered,
-            None if *member == me => leadership.round,
+        let acked_rounds = |member: &NodeId| match leader.peers.get(member) {
+            Some(peer) => peer.acked_round,
+            None if *member == me => leader.round,
             None => 0,
         };
-        let mut answered: Vec<u64> = members.iter().map(answered).collect();
-        answered.sort_by(|a, b| b.cmp(a));
-        let confirmed = answered.get(answered.len() / 2).copied().unwrap_or(0);
-        leadership.reads.confirm(confirmed);
-        if self.commit < leadership.first {
+        let mut acked_rounds: Vec<u64> = members.iter().map(acked_rounds).collect();
+        acked_rounds.sort_by(|a, b| b.cmp(a));
+        let confirmed = acked_rounds
+            .get(acked_rounds.len() / 2)
+            .copied()
+            .unwrap_or(0);
+        leader.reads.confirm(confirmed);
+        if self.commit_index < leader.first_index_of_term {
             return;
         }
-        let waiting = &mut leadership.reads.waiting;
-        while let Some((number, _)) = waiting.front().filter(|(_, round)| *round <= confirmed) {
-            fx.indicate(Notice::Readable(*number));
+        let waiting = &mut leader.reads.waiting;
+        while let Some((read_id, _)) = waiting.front().filter(|(_, round)| *round <= confirmed) {
+            fx.indicate(LogIndication::Readable(*read_id));
             waiting.pop_front();
         }
         let next = waiting.front().map(|(_, round)| *round);
-        if next.is_some_and(|next| next > leadership.round) {
-            // As an event of its own: what was committed in this one has to be said before others hear of it.
-            fx.arm(Timer::Heartbeat, Span::ZERO);
+        if next.is_some_and(|next| next > leader.round) {
+            // Start the next round in a separate event. The entries committed in this event must be indicated locally
+            // before followers learn the new `commit_index`.
+            fx.arm(Timer::Heartbeat, SimDuration::ZERO);
         }
     }
 }

@@ -1,5 +1,4 @@
-//! What a leader sends to whom, and what a follower makes of it (paper §5.3). Entries are sent in batches, and before those
-//! that were sent earlier are acknowledged (thesis §10.2).
+//! Log replication: both sides of the `AppendEntries` RPC (paper §5.3), with batching and pipelining (thesis §10.2).
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -8,163 +7,200 @@ use sim_core::kernel::prelude::*;
 
 use super::bug::Bug;
 use super::layer::{Raft, Role};
-use super::log::{Entry, Item, Position};
-use super::message::{Message, Outcome, Timer};
-use super::snapshot::install;
-use super::stable::Write;
+use super::log::{EntryPayload, LogEntry, LogPosition};
+use super::message::{AppendResult, Message, Timer};
+use super::persistent_state::DiskWrite;
+use super::snapshot::install_snapshot_message;
 
-/// The leader.
+/// Leader side.
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
-    /// Appends an entry to its own log, and sends it to those who have all that is before it.
-    pub(super) fn append(&mut self, item: Item<C>, fx: &mut impl Effects<Self>) {
-        let write = self.remember(item, fx);
+    /// Appends an entry to the leader's log and replicates it.
+    ///
+    /// Figure 2, rules for leaders, rule 2: if a command is received from a client, append an entry to the local log.
+    /// The response follows in `commit_to`, when the entry is applied.
+    pub(super) fn append_entry(&mut self, payload: EntryPayload<C>, fx: &mut impl Effects<Self>) {
+        let write = self.append_in_memory(payload, fx);
         for peer in self.peers() {
             self.replicate(peer, fx);
         }
         fx.persist(write);
-        self.advance(fx);
+        self.advance_commit_index(fx);
     }
 
-    /// Appends an entry in memory. The leader writes it to its disk while others do, after it has sent it: no acknowledgement is
-    /// handled before that is done (thesis §10.2.1).
-    pub(super) fn remember(&mut self, item: Item<C>, fx: &mut impl Effects<Self>) -> Write<C> {
-        let (term, after) = (self.stable.term, self.stable.log.last().index);
-        let write = Write::Entries {
+    /// Appends an entry to the in-memory log, and returns the write that the caller must persist.
+    ///
+    /// The caller sends the entry first, so that the leader and the followers write to disk in parallel. The leader
+    /// handles no response until its own write completes (thesis §10.2.1).
+    pub(super) fn append_in_memory(
+        &mut self,
+        payload: EntryPayload<C>,
+        fx: &mut impl Effects<Self>,
+    ) -> DiskWrite<C> {
+        let (term, after) = (
+            self.persistent.current_term,
+            self.persistent.log.last().index,
+        );
+        let write = DiskWrite::Entries {
             after,
-            entries: vec![Entry { term, item }],
+            entries: vec![LogEntry { term, payload }],
         };
-        self.stable.apply(write.clone());
-        self.renew_peers(fx);
+        self.persistent.apply(write.clone());
+        self.update_peers(fx);
         write
     }
 
-    /// Says that it is there, and asks whether it still leads. Probes are sent again.
-    pub(super) fn beat(&mut self, fx: &mut impl Effects<Self>) {
-        let Role::Leader(leadership) = &mut self.role else {
+    /// Broadcasts a heartbeat and starts a new round. Followers that are being probed get another probe instead.
+    ///
+    /// Figure 2, rules for leaders, rule 1: repeat heartbeats during idle periods to prevent election timeouts.
+    pub(super) fn broadcast_heartbeat(&mut self, fx: &mut impl Effects<Self>) {
+        let Role::Leader(leader) = &mut self.role else {
             return;
         };
-        leadership.round += 1;
-        leadership.reads.begin(leadership.round, fx.monotonic());
+        leader.round += 1;
+        leader.reads.start_round(leader.round, fx.monotonic());
         for peer in self.peers() {
             self.send_heartbeat(peer, fx);
         }
-        fx.arm(Timer::Heartbeat, self.settings.heartbeat);
+        fx.arm(Timer::Heartbeat, self.settings.heartbeat_interval);
     }
 
-    pub(super) fn on_appended(
+    pub(super) fn on_append_entries_response(
         &mut self,
         from: NodeId,
         term: u64,
-        outcome: Outcome,
+        result: AppendResult,
         round: u64,
         fx: &mut impl Effects<Self>,
     ) {
-        if term > self.stable.term {
-            return self.follow(term, None, fx);
+        // Figure 2, rules for all servers, rule 2: convert to follower on seeing a higher term.
+        if term > self.persistent.current_term {
+            return self.become_follower(term, None, fx);
         }
         let bug = self.settings.bug;
-        let Role::Leader(leadership) = &mut self.role else {
+        let Role::Leader(leader) = &mut self.role else {
             return;
         };
-        let Some(peer) = leadership.peers.get_mut(&from) else {
+        let Some(peer) = leader.peers.get_mut(&from) else {
             return;
         };
-        if term < self.stable.term {
+        if term < self.persistent.current_term {
             return;
         }
-        peer.is_there = true;
-        peer.answered = peer.answered.max(round);
-        match outcome {
-            Outcome::Matches(index) => {
-                peer.matches(index);
+        peer.recently_active = true;
+        peer.acked_round = peer.acked_round.max(round);
+        match result {
+            AppendResult::Matches(index) => {
+                peer.on_success(index);
                 if bug == Some(Bug::BelievesLateReply) {
-                    peer.matched = index;
+                    peer.match_index = index;
                 }
-                if peer.has_lost(round) {
-                    peer.next = peer.matched + 1;
+                if peer.has_lost_entries(round) {
+                    peer.next_index = peer.match_index + 1;
                 }
             }
-            Outcome::Holds(bytes) => {
-                if peer.probes && peer.received(bytes) {
+            AppendResult::Holds(bytes) => {
+                if peer.is_probing && peer.on_chunk_acked(bytes) {
                     self.send_entries(from, fx);
                 }
             }
-            Outcome::Rejected { at, hint } => {
+            // Figure 2, rules for leaders, rule 3: if `AppendEntries` fails because of log inconsistency, decrement
+            // `next_index` and retry.
+            AppendResult::Rejected {
+                rejected_index,
+                reject_hint,
+            } => {
                 if bug == Some(Bug::BelievesLateRejection) {
-                    (peer.next, peer.matched, peer.probes) = (hint + 1, hint, true);
+                    (peer.next_index, peer.match_index, peer.is_probing) =
+                        (reject_hint + 1, reject_hint, true);
                     self.send_entries(from, fx);
-                } else if peer.rejects(at, hint) {
+                } else if peer.on_rejection(rejected_index, reject_hint) {
                     self.send_entries(from, fx);
                 }
             }
         }
         self.replicate(from, fx);
-        // Last, so that nobody hears of a commit before it has been said here.
-        self.advance(fx);
+        // Commit last, so that no follower learns of a commit before it is indicated locally.
+        self.advance_commit_index(fx);
         self.confirm_reads(fx);
     }
 
-    /// Sends a follower what it lacks, as far as there is room on the way.
+    /// Sends a follower its missing entries until the window is full.
+    ///
+    /// Figure 2, rules for leaders, rule 3: if the last log index ≥ `next_index` for a follower, send `AppendEntries`
+    /// with the entries starting at `next_index`.
     fn replicate(&mut self, to: NodeId, fx: &mut impl Effects<Self>) {
-        let last = self.stable.log.last().index;
+        let last_log_index = self.persistent.log.last().index;
         let window = self.settings.window;
-        while let Role::Leader(leadership) = &self.role
-            && let Some(peer) = leadership.peers.get(&to)
-            && peer.next <= last
-            && peer.has_room(window)
+        while let Role::Leader(leader) = &self.role
+            && let Some(peer) = leader.peers.get(&to)
+            && peer.next_index <= last_log_index
+            && peer.has_window_capacity(window)
         {
             self.send_entries(to, fx);
         }
     }
 
-    /// Sends the next entries, or a snapshot in their place.
+    /// Sends one batch of entries starting at `next_index`, or the snapshot if those entries are compacted.
     fn send_entries(&mut self, to: NodeId, fx: &mut impl Effects<Self>) {
-        let (term, commit, log) = (self.stable.term, self.commit, &self.stable.log);
-        let Role::Leader(leadership) = &mut self.role else {
+        let (term, leader_commit, log) = (
+            self.persistent.current_term,
+            self.commit_index,
+            &self.persistent.log,
+        );
+        let Role::Leader(leader) = &mut self.role else {
             return;
         };
-        let round = leadership.round;
-        let Some(peer) = leadership.peers.get_mut(&to) else {
+        let round = leader.round;
+        let Some(peer) = leader.peers.get_mut(&to) else {
             return;
         };
-        peer.sent = round;
-        let Some(prev) = log.position(peer.next - 1) else {
-            peer.probes = true;
-            let install = install(log.snapshot(), peer.holds, self.settings.piece, term, round);
+        peer.sent_round = round;
+        let Some(prev_log) = log.position(peer.next_index - 1) else {
+            peer.is_probing = true;
+            let install = install_snapshot_message(
+                log.snapshot(),
+                peer.snapshot_offset,
+                self.settings.chunk_size,
+                term,
+                round,
+            );
             return fx.send(to, install);
         };
-        let entries = log.after(prev.index, self.settings.batch).to_vec();
-        if !peer.probes {
-            peer.next += entries.len() as u64;
+        let entries = log
+            .entries_after(prev_log.index, self.settings.max_batch_size)
+            .to_vec();
+        if !peer.is_probing {
+            peer.next_index += entries.len() as u64;
         }
         let append = Message::Append {
             term,
-            prev,
+            prev_log,
             entries,
-            commit,
+            leader_commit,
             round,
         };
         fx.send(to, append);
     }
 
-    /// An append without entries, where the follower's log is known to fit; else another probe.
+    /// Sends an empty `AppendEntries` if the follower's log is known to match. Otherwise sends another probe or the
+    /// snapshot.
     fn send_heartbeat(&mut self, to: NodeId, fx: &mut impl Effects<Self>) {
-        let Role::Leader(leadership) = &mut self.role else {
+        let Role::Leader(leader) = &mut self.role else {
             return;
         };
-        let round = leadership.round;
-        let Some(peer) = leadership.peers.get_mut(&to) else {
+        let round = leader.round;
+        let Some(peer) = leader.peers.get_mut(&to) else {
             return;
         };
-        let prev = self.stable.log.position(peer.matched);
-        let Some(prev) = prev.filter(|_| !peer.probes) else {
+        let prev_log = self.persistent.log.position(peer.match_index);
+        let Some(prev_log) = prev_log.filter(|_| !peer.is_probing) else {
             return self.send_entries(to, fx);
         };
         let heartbeat = Message::Append {
-            term: self.stable.term,
-            prev,
+            term: self.persistent.current_term,
+            prev_log,
             entries: Vec::new(),
-            commit: self.commit,
+            leader_commit: self.commit_index,
             round,
         };
         fx.send(to, heartbeat);
@@ -172,77 +208,96 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
 
     fn peers(&self) -> Vec<NodeId> {
         match &self.role {
-            Role::Leader(leadership) => leadership.peers.keys().copied().collect(),
+            Role::Leader(leader) => leader.peers.keys().copied().collect(),
             _ => Vec::new(),
         }
     }
 }
 
-/// The follower.
+/// Follower side.
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
-    /// Takes entries from the leader of its term.
-    pub(super) fn on_append(
+    /// Handles `AppendEntries` from the current leader. `accept_leader` has already checked receiver rule 1.
+    pub(super) fn on_append_entries(
         &mut self,
-        mut prev: Position,
-        mut entries: Vec<Entry<C>>,
-        commit: u64,
+        mut prev_log: LogPosition,
+        mut entries: Vec<LogEntry<C>>,
+        leader_commit: u64,
         fx: &mut impl Effects<Self>,
-    ) -> Outcome {
-        // What is compacted is committed, so the leader has the same.
-        let base = self.stable.log.base();
-        if prev.index < base.index {
-            let known = usize::try_from(base.index - prev.index).unwrap_or(usize::MAX);
-            entries.drain(..known.min(entries.len()));
-            prev = base;
+    ) -> AppendResult {
+        // Skip entries that the snapshot covers. They are committed, so they match the leader's log.
+        let last_included = self.persistent.log.last_included();
+        if prev_log.index < last_included.index {
+            let existing =
+                usize::try_from(last_included.index - prev_log.index).unwrap_or(usize::MAX);
+            entries.drain(..existing.min(entries.len()));
+            prev_log = last_included;
         }
-        let log = &self.stable.log;
-        let mistakes = prev.index == 1 && self.settings.has(Bug::MistakesFirstForNone);
-        if log.position(prev.index) != Some(prev) && !mistakes {
-            return Outcome::Rejected {
-                at: prev.index,
-                hint: log.before_term_at(prev.index),
+        let log = &self.persistent.log;
+        let skips_check = prev_log.index == 1 && self.settings.has_bug(Bug::MistakesFirstForNone);
+        // Figure 2, AppendEntries RPC, receiver rule 2: reply false if the log has no entry at `prev_log_index` whose
+        // term matches `prev_log_term`.
+        let (prev_log_index, prev_log_term) = (prev_log.index, prev_log.term);
+        let local_term = log.position(prev_log_index).map(|position| position.term);
+        if local_term != Some(prev_log_term) && !skips_check {
+            return AppendResult::Rejected {
+                rejected_index: prev_log_index,
+                reject_hint: log.index_before_term(prev_log_index),
             };
         }
-        let is_known = |(entry, index): &(&Entry<C>, u64)| {
+        let is_in_log = |(entry, index): &(&LogEntry<C>, u64)| {
             log.position(*index).is_some_and(|it| it.term == entry.term)
         };
-        let known = entries.iter().zip(prev.index + 1..).take_while(is_known);
-        let mut known = known.count();
-        let matched = prev.index + entries.len() as u64;
-        if self.settings.has(Bug::CutsLog) {
-            known = 0;
+        let existing = entries
+            .iter()
+            .zip(prev_log.index + 1..)
+            .take_while(is_in_log);
+        let mut existing = existing.count();
+        let last_new_index = prev_log.index + entries.len() as u64;
+        if self.settings.has_bug(Bug::CutsLog) {
+            existing = 0;
         }
-        // Entries that are there stay, with all that follows them: this append may be late, and what follows acknowledged.
-        if known < entries.len() {
-            let after = prev.index + known as u64;
+        // Figure 2, AppendEntries RPC, receiver rule 3: if an existing entry conflicts with a new one (same index,
+        // different term), delete it and all that follow it. Never truncate without a conflict: this request may be
+        // delayed, and the later entries may already be acknowledged.
+        if existing < entries.len() {
+            let after = prev_log.index + existing as u64;
             if after < log.last().index {
                 fx.mark("log_conflict");
             }
-            let entries = entries.split_off(known);
-            self.write(Write::Entries { after, entries }, fx);
+            // Figure 2, AppendEntries RPC, receiver rule 4: append any new entries that are not already in the log.
+            let entries = entries.split_off(existing);
+            self.persist(DiskWrite::Entries { after, entries }, fx);
         }
-        match self.settings.has(Bug::CopiesCommitIndex) {
-            true => self.copy_commit(commit, fx),
-            false => self.commit_to(commit.min(matched), fx),
+        // Figure 2, AppendEntries RPC, receiver rule 5: if `leader_commit` > `commit_index`, set `commit_index` to the
+        // minimum of `leader_commit` and the index of the last new entry.
+        match self.settings.has_bug(Bug::CopiesCommitIndex) {
+            true => self.copy_leader_commit(leader_commit, fx),
+            false => self.commit_to(leader_commit.min(last_new_index), fx),
         }
-        Outcome::Matches(matched)
+        AppendResult::Matches(last_new_index)
     }
 
-    /// Answers an append or a snapshot; without an outcome its sender does not lead any more.
-    pub(super) fn acknowledge(
+    /// Responds to `AppendEntries` or `InstallSnapshot`. `None` rejects a request from a stale term.
+    pub(super) fn send_append_entries_response(
         &mut self,
         to: NodeId,
-        outcome: Option<Outcome>,
+        result: Option<AppendResult>,
         round: u64,
         fx: &mut impl Effects<Self>,
     ) {
-        let (term, deposed) = (self.stable.term, Outcome::Rejected { at: 0, hint: 0 });
-        let outcome = outcome.unwrap_or(deposed);
+        let (term, stale_term) = (
+            self.persistent.current_term,
+            AppendResult::Rejected {
+                rejected_index: 0,
+                reject_hint: 0,
+            },
+        );
+        let result = result.unwrap_or(stale_term);
         fx.send(
             to,
             Message::Appended {
                 term,
-                outcome,
+                result,
                 round,
             },
         );

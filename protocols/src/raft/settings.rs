@@ -1,51 +1,53 @@
-//! What one can choose.
+//! Raft configuration options.
 
 use sim_core::kernel::prelude::*;
 
 use super::bug::Bug;
 
-/// The settings of Raft, the same at all processes.
+/// Raft settings. All servers must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Settings {
-    /// How many processes are members at first, from process 0 on; `None`: all.
+    /// Size of the initial configuration, which consists of the nodes with the lowest ids. `None` means all nodes.
     pub members: Option<u32>,
-    /// A follower that hears of no leader for this time, or a little longer, wants to lead itself.
-    pub election_min: Span,
-    /// How much longer at the most: each time is drawn between the two.
-    pub election_max: Span,
-    /// How often a leader says that it is there.
-    pub heartbeat: Span,
-    /// Who wants to lead asks first whether it would be elected, and leaves the term alone if not.
+    /// Minimum election timeout.
+    pub election_timeout_min: SimDuration,
+    /// Maximum election timeout. Each timeout is sampled between the minimum and the maximum.
+    pub election_timeout_max: SimDuration,
+    /// Interval between the leader's heartbeats.
+    pub heartbeat_interval: SimDuration,
+    /// Enables `PreVote`: a server increments its term only after a majority confirms that it could win the election.
     pub pre_vote: bool,
-    /// A leader that does not hear from a majority steps down, and who hears from a leader elects no other.
+    /// Enables `CheckQuorum`: a leader steps down if it cannot reach a majority, and a server with an active leader
+    /// ignores `RequestVote` for a higher term.
     pub check_quorum: bool,
-    /// How many entries a message has at the most.
-    pub batch: u32,
-    /// How many entries may be on their way to a follower before it has acknowledged the first of them.
+    /// Maximum number of entries per `AppendEntries` message.
+    pub max_batch_size: u32,
+    /// Pipelining window. The leader stops sending to a follower once this many entries are unacknowledged.
     pub window: u32,
-    /// How many bytes of a snapshot a message has at the most.
-    pub piece: u32,
-    /// How the leader makes sure that it may answer a read.
-    pub reads: Reads,
-    /// How much sooner than its followers a leader takes a lease for ended: what clocks may differ by within it.
-    pub lease_margin: Span,
-    /// A mistake to be made.
+    /// Maximum number of snapshot bytes per message.
+    pub chunk_size: u32,
+    /// Method for serving linearizable reads.
+    pub read_mode: ReadMode,
+    /// Safety margin that the leader subtracts from its lease. It must cover the clock drift during one lease.
+    pub lease_margin: SimDuration,
+    /// Deliberate bug to enable, if any.
     pub bug: Option<Bug>,
 }
 
-/// How the leader makes sure that it still leads before it answers a read.
+/// The method by which the leader confirms its leadership before it serves a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Reads {
-    /// It hears from a majority first.
+pub enum ReadMode {
+    /// The leader waits for a majority to acknowledge a round of heartbeats.
     ReadIndex,
-    /// A majority has promised to elect nobody else for a while: until then it answers at once.
+    /// The leader serves reads immediately while it holds a lease, during which a majority will not vote for another
+    /// server.
     Lease,
 }
 
 impl Settings {
-    /// Is this mistake to be made?
+    /// Returns whether `bug` is enabled.
     #[must_use]
-    pub fn has(&self, bug: Bug) -> bool {
+    pub fn has_bug(&self, bug: Bug) -> bool {
         self.bug == Some(bug)
     }
 }

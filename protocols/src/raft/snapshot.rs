@@ -1,5 +1,8 @@
-//! Compaction of the log: the layer above says what has become of the commands, and whoever lacks them gets that (paper §7), in pieces
-//! if it is large. If the leader compacts its log again meanwhile, the pieces begin anew.
+//! Log compaction and the `InstallSnapshot` RPC (paper §7, Figure 13).
+//!
+//! The layer above provides the snapshot of its state machine. The leader sends the snapshot to followers that need
+//! compacted entries, in chunks if it is large. If the leader compacts its log again during a transfer, the transfer
+//! restarts.
 
 use alloc::vec::Vec;
 
@@ -8,116 +11,130 @@ use sim_core::kernel::prelude::*;
 use super::bug::Bug;
 use super::layer::Raft;
 use super::log::Snapshot;
-use super::message::{Message, Outcome};
-use super::stable::Write;
-use crate::replicated_log::Notice;
+use super::message::{AppendResult, Message};
+use super::persistent_state::DiskWrite;
+use crate::replicated_log::LogIndication;
 
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
-    /// The commands up to an index are not needed any more.
+    /// Replaces the committed entries up to index `upto` with a snapshot of `state`.
     pub(super) fn compact(&mut self, upto: u64, state: Vec<u8>, fx: &mut impl Effects<Self>) {
-        let log = &self.stable.log;
-        let upto = match self.settings.has(Bug::CompactsUncommitted) {
+        let log = &self.persistent.log;
+        let upto = match self.settings.has_bug(Bug::CompactsUncommitted) {
             true => log.last().index,
-            false => upto.min(self.commit),
+            false => upto.min(self.commit_index),
         };
-        if let Some(last) = log.position(upto).filter(|last| *last != log.base()) {
+        if let Some(last_included) = log
+            .position(upto)
+            .filter(|last_included| *last_included != log.last_included())
+        {
             let snapshot = Snapshot {
-                last,
+                last_included,
                 members: log.members_at(upto).to_vec(),
                 state,
             };
-            self.write(Write::Snapshot(snapshot), fx);
-            self.commit = self.commit.max(upto);
+            self.persist(DiskWrite::Snapshot(snapshot), fx);
+            self.commit_index = self.commit_index.max(upto);
         }
     }
 
-    /// The leader sends a snapshot, for it has the entries no longer.
-    pub(super) fn on_install(
+    /// Installs a complete snapshot from the leader, unless all of its entries are already committed here.
+    ///
+    /// Figure 13, InstallSnapshot RPC, receiver rules 5 and 8: save the snapshot, and reset the state machine from it.
+    pub(super) fn on_install_snapshot(
         &mut self,
         snapshot: Snapshot,
         fx: &mut impl Effects<Self>,
-    ) -> Outcome {
-        let upto = snapshot.last.index;
-        if upto > self.commit {
+    ) -> AppendResult {
+        let upto = snapshot.last_included.index;
+        if upto > self.commit_index {
             fx.mark("snapshot_installed");
-            self.pieces = None;
-            self.write(Write::Snapshot(snapshot), fx);
-            self.restore(fx);
+            self.partial_snapshot = None;
+            self.persist(DiskWrite::Snapshot(snapshot), fx);
+            self.restore_snapshot(fx);
         }
-        Outcome::Matches(upto)
+        AppendResult::Matches(upto)
     }
 
-    /// The leader sends a part of a snapshot. It is kept in memory until the last one is there: who crashes begins anew.
-    pub(super) fn on_piece(
+    /// Handles one chunk of a snapshot. Chunks are buffered in memory until the last one arrives, so a crash restarts
+    /// the transfer.
+    ///
+    /// Figure 13, InstallSnapshot RPC, receiver rules 2 to 4: start a new snapshot, write the data at `offset`, and
+    /// wait for more chunks.
+    pub(super) fn on_install_snapshot_chunk(
         &mut self,
-        part: Snapshot,
+        chunk: Snapshot,
         offset: u64,
-        size: u64,
+        total_size: u64,
         fx: &mut impl Effects<Self>,
-    ) -> Outcome {
-        if part.last.index <= self.commit {
-            return Outcome::Matches(part.last.index);
+    ) -> AppendResult {
+        if chunk.last_included.index <= self.commit_index {
+            return AppendResult::Matches(chunk.last_included.index);
         }
-        let term = self.stable.term;
-        let mut whole = match self.pieces.take() {
-            Some((of, known)) if of == term && known.last == part.last => known,
+        let term = self.persistent.current_term;
+        let mut assembled = match self.partial_snapshot.take() {
+            Some((leader_term, partial))
+                if leader_term == term && partial.last_included == chunk.last_included =>
+            {
+                partial
+            }
             _ => Snapshot {
                 state: Vec::new(),
-                ..part.clone()
+                ..chunk.clone()
             },
         };
-        if whole.state.len() as u64 == offset {
-            whole.state.extend(part.state);
+        if assembled.state.len() as u64 == offset {
+            assembled.state.extend(chunk.state);
         }
-        let holds = whole.state.len() as u64;
-        if holds == size {
-            return self.on_install(whole, fx);
+        let received = assembled.state.len() as u64;
+        if received == total_size {
+            return self.on_install_snapshot(assembled, fx);
         }
-        self.pieces = Some((term, whole));
-        Outcome::Holds(holds)
+        self.partial_snapshot = Some((term, assembled));
+        AppendResult::Holds(received)
     }
 
-    /// Begins with what the snapshot says.
-    pub(super) fn restore(&mut self, fx: &mut impl Effects<Self>) {
-        let snapshot = self.stable.log.snapshot();
-        let index = snapshot.last.index;
+    /// Passes the snapshot, if there is one, to the layer above, and sets `commit_index` to its last included index.
+    pub(super) fn restore_snapshot(&mut self, fx: &mut impl Effects<Self>) {
+        let snapshot = self.persistent.log.snapshot();
+        let index = snapshot.last_included.index;
         if index > 0 {
             let state = snapshot.state.clone();
-            self.commit = index;
-            fx.indicate(Notice::Restored { index, state });
+            self.commit_index = index;
+            fx.indicate(LogIndication::Restored { index, state });
         }
     }
 }
 
-/// What a leader sends of its snapshot to a follower that has so many bytes of it: all, if that is small.
-pub(super) fn install<C>(
+/// Builds the next `InstallSnapshot` message for a follower that has acknowledged `received` bytes. A small snapshot is
+/// sent in one message.
+pub(super) fn install_snapshot_message<C>(
     snapshot: &Snapshot,
-    holds: u64,
-    piece: u32,
+    received: u64,
+    chunk_size: u32,
     term: u64,
     round: u64,
 ) -> Message<C> {
-    let (state, piece) = (&snapshot.state, piece as usize);
-    if state.len() <= piece {
+    let (state, chunk_size) = (&snapshot.state, chunk_size as usize);
+    if state.len() <= chunk_size {
         return Message::Install {
             term,
             snapshot: snapshot.clone(),
             round,
         };
     }
-    // It may have had more of an earlier snapshot.
-    let first = usize::try_from(holds).unwrap_or(usize::MAX);
-    let first = if first < state.len() { first } else { 0 };
-    let part = Snapshot {
-        state: state[first..state.len().min(first + piece)].to_vec(),
+    // The offset may refer to an earlier, larger snapshot.
+    let start = usize::try_from(received).unwrap_or(usize::MAX);
+    let start = if start < state.len() { start } else { 0 };
+    let chunk = Snapshot {
+        state: state[start..state.len().min(start + chunk_size)].to_vec(),
         members: snapshot.members.clone(),
-        last: snapshot.last,
+        last_included: snapshot.last_included,
     };
     Message::Piece {
         term,
-        part,
-        offset: first as u64,
-        size: state.len() as u64,
+        chunk,
+        offset: start as u64,
+        total_size: state.len() as u64,
         round,
     }
 }

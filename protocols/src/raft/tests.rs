@@ -1,61 +1,65 @@
-//! One member, event by event.
+//! Unit tests that drive a single Raft server one event at a time.
 
 use alloc::vec;
 use alloc::vec::Vec;
 
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::rig::Rig;
+use sim_core::kernel::test_harness::TestHarness;
 
-use super::log::{Entry, Item, Position};
-use super::message::{Message, Outcome, Timer};
-use super::settings::{Reads, Settings};
-use super::stable::Write;
+use super::log::{EntryPayload, LogEntry, LogPosition};
+use super::message::{AppendResult, Message, Timer};
+use super::persistent_state::DiskWrite;
+use super::settings::{ReadMode, Settings};
 use super::{Bug, Raft};
-use crate::replicated_log::{Demand, Notice};
+use crate::replicated_log::{LogIndication, LogRequest};
 
-type Member = Raft<char, FairLoss>;
+type Server = Raft<char, FairLoss>;
 
-const MS: Span = Span::from_millis(1);
+const MS: SimDuration = SimDuration::from_millis(1);
 
 const SETTINGS: Settings = Settings {
     members: None,
-    election_min: Span::from_millis(150),
-    election_max: Span::from_millis(150),
-    heartbeat: Span::from_millis(50),
+    election_timeout_min: SimDuration::from_millis(150),
+    election_timeout_max: SimDuration::from_millis(150),
+    heartbeat_interval: SimDuration::from_millis(50),
     pre_vote: false,
     check_quorum: true,
-    batch: 2,
+    max_batch_size: 2,
     window: 4,
-    piece: 4,
-    reads: Reads::ReadIndex,
-    lease_margin: Span::from_millis(10),
+    chunk_size: 4,
+    read_mode: ReadMode::ReadIndex,
+    lease_margin: SimDuration::from_millis(10),
     bug: None,
 };
 
-const fn at(term: u64, index: u64) -> Position {
-    Position { term, index }
+const fn position(term: u64, index: u64) -> LogPosition {
+    LogPosition { term, index }
 }
 
-const fn entry(term: u64, command: char) -> Entry<char> {
-    Entry {
+const fn entry(term: u64, command: char) -> LogEntry<char> {
+    LogEntry {
         term,
-        item: Item::Command(command),
+        payload: EntryPayload::Command(command),
     }
 }
 
-/// Member 0 of 3, which has just booted. Its timeouts are always the same.
-fn member(settings: Settings) -> Rig<Member> {
-    let mut rig = Rig::new(Raft::new(settings));
-    rig.choices(&[0; 64]).boot().effects();
-    rig
+/// Boots server 0 of 3, without randomness in its timeouts.
+fn server(settings: Settings) -> TestHarness<Server> {
+    let mut harness = TestHarness::new(Raft::new(settings));
+    harness.choices(&[0; 64]).boot().effects();
+    harness
 }
 
-fn hear(rig: &mut Rig<Member>, from: u32, msg: Message<char>) -> Vec<Effect<Member>> {
+fn receive(
+    harness: &mut TestHarness<Server>,
+    from: u32,
+    msg: Message<char>,
+) -> Vec<Effect<Server>> {
     let from = NodeId(from);
-    rig.indication(Arrival { from, msg }).effects()
+    harness.indication(Arrival { from, msg }).effects()
 }
 
-fn sent(effects: &[Effect<Member>], to: u32) -> Vec<Message<char>> {
+fn sent(effects: &[Effect<Server>], to: u32) -> Vec<Message<char>> {
     let to = Group::One(NodeId(to));
     let sent = effects.iter().filter_map(|effect| match effect {
         Effect::Request(sent) if sent.to == to => Some(sent.msg.clone()),
@@ -64,291 +68,392 @@ fn sent(effects: &[Effect<Member>], to: u32) -> Vec<Message<char>> {
     sent.collect()
 }
 
-fn append(term: u64, prev: Position, entries: Vec<Entry<char>>, commit: u64) -> Message<char> {
+fn append_entries(
+    term: u64,
+    prev_log: LogPosition,
+    entries: Vec<LogEntry<char>>,
+    leader_commit: u64,
+) -> Message<char> {
     Message::Append {
         term,
-        prev,
+        prev_log,
         entries,
-        commit,
+        leader_commit,
         round: 7,
     }
 }
 
-const fn appended(term: u64, outcome: Outcome, round: u64) -> Message<char> {
+const fn append_entries_response(term: u64, result: AppendResult, round: u64) -> Message<char> {
     Message::Appended {
         term,
-        outcome,
+        result,
         round,
     }
 }
 
-/// Member 0 leads in term 1, and both followers have its first entry.
-fn leader(settings: Settings) -> Rig<Member> {
-    let mut rig = member(settings);
-    rig.wait(MS.saturating_mul(150)).timer(Timer::Election);
-    let yes = Message::Voted {
+/// Returns server 0 as the leader of term 1, after both followers have acknowledged its first entry.
+fn leader(settings: Settings) -> TestHarness<Server> {
+    let mut harness = server(settings);
+    harness
+        .advance(MS.saturating_mul(150))
+        .timer(Timer::Election);
+    let vote = Message::Voted {
         term: 1,
-        granted: true,
+        vote_granted: true,
     };
-    hear(&mut rig, 1, yes);
+    receive(&mut harness, 1, vote);
     for follower in [1, 2] {
-        let both = appended(1, Outcome::Matches(1), 1);
-        hear(&mut rig, follower, both);
+        let ack = append_entries_response(1, AppendResult::Matches(1), 1);
+        receive(&mut harness, follower, ack);
     }
-    assert!(rig.layer.leads());
-    rig
+    assert!(harness.layer.is_leader());
+    harness
 }
 
-/// The vote is on the disk before the candidate hears of it, and there is one in a term (paper §5.2).
+/// A server votes at most once per term, and persists the vote before it responds (paper §5.2).
 #[test]
-fn votes_once_in_a_term_and_writes_it_down_first() {
-    let mut voter = member(SETTINGS);
-    let ask = |term| Message::RequestVote {
+fn votes_once_per_term_and_persists_vote_first() {
+    let mut voter = server(SETTINGS);
+    let request = |term| Message::RequestVote {
         term,
-        last: at(0, 0),
+        last_log: position(0, 0),
     };
-    let effects = hear(&mut voter, 1, ask(4));
-    let vote = Some(NodeId(1));
+    let effects = receive(&mut voter, 1, request(4));
+    let voted_for = Some(NodeId(1));
     let write = effects
         .iter()
-        .position(|it| *it == Effect::Persist(Write::Term { term: 4, vote }));
-    let answer = effects
+        .position(|it| *it == Effect::Persist(DiskWrite::Term { term: 4, voted_for }));
+    let response = effects
         .iter()
         .position(|it| matches!(it, Effect::Request(_)));
-    assert!(write.is_some() && write < answer, "{effects:?}");
-    let no = |term| Message::Voted {
+    assert!(write.is_some() && write < response, "{effects:?}");
+    let denied = |term| Message::Voted {
         term,
-        granted: false,
+        vote_granted: false,
     };
-    let other = hear(&mut voter, 2, ask(4));
-    assert_eq!(sent(&other, 2), [no(4)]);
-    let again = hear(&mut voter, 1, ask(4));
+    let other = receive(&mut voter, 2, request(4));
+    assert_eq!(sent(&other, 2), [denied(4)]);
+    let again = receive(&mut voter, 1, request(4));
     let yes = Message::Voted {
         term: 4,
-        granted: true,
+        vote_granted: true,
     };
-    assert_eq!(sent(&again, 1), [yes], "the first answer may be lost");
-    let old = hear(&mut voter, 2, ask(3));
-    assert_eq!(sent(&old, 2), [no(4)]);
+    assert_eq!(
+        sent(&again, 1),
+        [yes],
+        "the vote is repeated in case the first response was lost"
+    );
+    let old = receive(&mut voter, 2, request(3));
+    assert_eq!(sent(&old, 2), [denied(4)]);
 }
 
-/// Who lacks an entry may lack a committed one (paper §5.4.1).
+/// A candidate with a less up-to-date log may be missing committed entries (paper §5.4.1).
 #[test]
-fn elects_nobody_whose_log_is_less_up_to_date() {
-    let mut voter = member(SETTINGS);
-    hear(
+fn denies_vote_to_less_up_to_date_candidate() {
+    let mut voter = server(SETTINGS);
+    receive(
         &mut voter,
         1,
-        append(2, at(0, 0), vec![entry(1, 'a'), entry(2, 'b')], 0),
+        append_entries(2, position(0, 0), vec![entry(1, 'a'), entry(2, 'b')], 0),
     );
-    voter.wait(MS.saturating_mul(200));
-    for (last, granted) in [(at(1, 9), false), (at(2, 1), false), (at(2, 2), true)] {
-        let ask = Message::RequestVote { term: 3, last };
-        let answer = sent(&hear(&mut voter, 2, ask), 2);
-        assert_eq!(answer, [Message::Voted { term: 3, granted }], "{last}");
+    voter.advance(MS.saturating_mul(200));
+    for (last_log, vote_granted) in [
+        (position(1, 9), false),
+        (position(2, 1), false),
+        (position(2, 2), true),
+    ] {
+        let request = Message::RequestVote { term: 3, last_log };
+        let response = sent(&receive(&mut voter, 2, request), 2);
+        assert_eq!(
+            response,
+            [Message::Voted {
+                term: 3,
+                vote_granted
+            }],
+            "{last_log}"
+        );
     }
 }
 
-/// Who hears from a leader neither votes nor moves on (thesis §4.2.3).
+/// A follower with an active leader neither grants its vote nor updates its term (thesis §4.2.3).
 #[test]
-fn a_candidate_does_not_disturb_those_who_have_a_leader() {
-    let mut follower = member(SETTINGS);
-    hear(&mut follower, 1, append(1, at(0, 0), vec![], 0));
-    let ask = Message::RequestVote {
+fn follower_with_active_leader_ignores_request_vote() {
+    let mut follower = server(SETTINGS);
+    receive(
+        &mut follower,
+        1,
+        append_entries(1, position(0, 0), vec![], 0),
+    );
+    let request = Message::RequestVote {
         term: 9,
-        last: at(9, 9),
+        last_log: position(9, 9),
     };
-    follower.wait(MS.saturating_mul(149));
-    assert_eq!(hear(&mut follower, 2, ask.clone()), []);
-    assert_eq!(follower.layer.term(), 1);
-    follower.wait(MS);
-    assert_eq!(sent(&hear(&mut follower, 2, ask), 2).len(), 1);
-    assert_eq!(follower.layer.term(), 9);
+    follower.advance(MS.saturating_mul(149));
+    assert_eq!(receive(&mut follower, 2, request.clone()), []);
+    assert_eq!(follower.layer.current_term(), 1);
+    follower.advance(MS);
+    assert_eq!(sent(&receive(&mut follower, 2, request), 2).len(), 1);
+    assert_eq!(follower.layer.current_term(), 9);
 }
 
-/// Entries come late or twice. Only what contradicts the leader goes (paper §5.3).
+/// Requests can be delayed or duplicated, so a follower deletes only entries that conflict with the leader's (paper
+/// §5.3).
 #[test]
-fn a_late_append_takes_nothing_away_and_a_conflict_does() {
+fn follower_truncates_log_only_on_conflict() {
     let run = |settings| {
-        let mut follower = member(settings);
+        let mut follower = server(settings);
         let all = vec![entry(1, 'a'), entry(1, 'b'), entry(1, 'c')];
-        hear(&mut follower, 1, append(1, at(0, 0), all, 0));
-        let late = append(1, at(0, 0), vec![entry(1, 'a')], 0);
-        let answer = sent(&hear(&mut follower, 1, late), 1);
-        assert_eq!(answer, [appended(1, Outcome::Matches(1), 7)]);
+        receive(&mut follower, 1, append_entries(1, position(0, 0), all, 0));
+        let late = append_entries(1, position(0, 0), vec![entry(1, 'a')], 0);
+        let response = sent(&receive(&mut follower, 1, late), 1);
+        assert_eq!(
+            response,
+            [append_entries_response(1, AppendResult::Matches(1), 7)]
+        );
         follower
     };
     let mut follower = run(SETTINGS);
-    assert_eq!(follower.layer.stable.log.last(), at(1, 3));
-    hear(
+    assert_eq!(follower.layer.persistent.log.last(), position(1, 3));
+    receive(
         &mut follower,
         2,
-        append(2, at(1, 1), vec![entry(2, 'x')], 1),
+        append_entries(2, position(1, 1), vec![entry(2, 'x')], 1),
     );
-    assert_eq!(follower.layer.stable.log.last(), at(2, 2));
+    assert_eq!(follower.layer.persistent.log.last(), position(2, 2));
     assert_eq!(follower.marks(), ["log_conflict"]);
-    let mistaken = run(Settings {
+    let buggy = run(Settings {
         bug: Some(Bug::CutsLog),
         ..SETTINGS
     });
-    assert_eq!(mistaken.layer.stable.log.last(), at(1, 1));
+    assert_eq!(buggy.layer.persistent.log.last(), position(1, 1));
 }
 
-/// A follower commits no further than it knows its log to be the leader's.
+/// A follower commits only entries that are known to match the leader's log.
 #[test]
-fn commits_what_the_leader_has_committed_as_far_as_it_has_it() {
-    let mut follower = member(SETTINGS);
-    let effects = hear(
+fn follower_limits_commit_index_to_last_new_entry() {
+    let mut follower = server(SETTINGS);
+    let effects = receive(
         &mut follower,
         1,
-        append(1, at(0, 0), vec![entry(1, 'a')], 5),
+        append_entries(1, position(0, 0), vec![entry(1, 'a')], 5),
     );
-    let said = Effect::Indicate(Notice::Committed {
+    let committed = Effect::Indicate(LogIndication::Committed {
         index: 1,
         command: 'a',
     });
-    assert!(effects.contains(&said), "{effects:?}");
-    assert_eq!(follower.layer.commit, 1);
-    let gap = append(1, at(1, 3), vec![entry(1, 'd')], 5);
-    let refused = appended(1, Outcome::Rejected { at: 3, hint: 1 }, 7);
-    assert_eq!(sent(&hear(&mut follower, 1, gap), 1), [refused]);
+    assert!(effects.contains(&committed), "{effects:?}");
+    assert_eq!(follower.layer.commit_index, 1);
+    let gap = append_entries(1, position(1, 3), vec![entry(1, 'd')], 5);
+    let rejected = append_entries_response(
+        1,
+        AppendResult::Rejected {
+            rejected_index: 3,
+            reject_hint: 1,
+        },
+        7,
+    );
+    assert_eq!(sent(&receive(&mut follower, 1, gap), 1), [rejected]);
 }
 
-/// The leader sends as many as the window holds, two a message here, and goes on with each acknowledgement (thesis §10.2).
+/// The leader fills the window, then sends more after each acknowledgment, here in batches of two (thesis §10.2).
 #[test]
-fn sends_in_batches_and_no_more_than_fits_on_the_way() {
+fn leader_batches_entries_and_respects_window() {
     let mut leader = leader(SETTINGS);
     let mut effects = Vec::new();
     for command in 'a'..='f' {
-        effects.extend(leader.request(Demand::Append(command)).effects());
+        effects.extend(leader.request(LogRequest::Append(command)).effects());
     }
-    assert_eq!(sent(&effects, 1).len(), 4, "a to d");
-    let effects = hear(&mut leader, 1, appended(1, Outcome::Matches(3), 1));
-    let Message::Append { prev, entries, .. } = &sent(&effects, 1)[0] else {
+    assert_eq!(
+        sent(&effects, 1).len(),
+        4,
+        "commands a to d fill the window"
+    );
+    let effects = receive(
+        &mut leader,
+        1,
+        append_entries_response(1, AppendResult::Matches(3), 1),
+    );
+    let Message::Append {
+        prev_log, entries, ..
+    } = &sent(&effects, 1)[0]
+    else {
         panic!("{effects:?}");
     };
     assert_eq!(
-        (*prev, &entries[..]),
-        (at(1, 5), &[entry(1, 'e'), entry(1, 'f')][..])
+        (*prev_log, &entries[..]),
+        (position(1, 5), &[entry(1, 'e'), entry(1, 'f')][..])
     );
 }
 
-/// A majority has an entry of an earlier term: that does not make it committed (paper §5.4.2).
+/// An entry from an earlier term is not committed just because a majority has stored it (paper §5.4.2).
 #[test]
-fn commits_an_earlier_term_only_with_its_own() {
+fn leader_commits_earlier_terms_only_with_current_term_entry() {
     for (bug, committed) in [(None, 0), (Some(Bug::CommitsOldTerms), 1)] {
-        let mut member = member(Settings { bug, ..SETTINGS });
-        hear(&mut member, 1, append(1, at(0, 0), vec![entry(1, 'a')], 0));
-        member.wait(MS.saturating_mul(150)).timer(Timer::Election);
-        let yes = Message::Voted {
+        let mut member = server(Settings { bug, ..SETTINGS });
+        receive(
+            &mut member,
+            1,
+            append_entries(1, position(0, 0), vec![entry(1, 'a')], 0),
+        );
+        member
+            .advance(MS.saturating_mul(150))
+            .timer(Timer::Election);
+        let vote = Message::Voted {
             term: 2,
-            granted: true,
+            vote_granted: true,
         };
-        hear(&mut member, 2, yes);
-        hear(&mut member, 2, appended(2, Outcome::Matches(1), 1));
-        assert_eq!(member.layer.commit, committed);
-        hear(&mut member, 2, appended(2, Outcome::Matches(2), 1));
-        assert_eq!(member.layer.commit, 2);
+        receive(&mut member, 2, vote);
+        receive(
+            &mut member,
+            2,
+            append_entries_response(2, AppendResult::Matches(1), 1),
+        );
+        assert_eq!(member.layer.commit_index, committed);
+        receive(
+            &mut member,
+            2,
+            append_entries_response(2, AppendResult::Matches(2), 1),
+        );
+        assert_eq!(member.layer.commit_index, 2);
     }
 }
 
-/// It asks a majority first; with a lease it answers at once until that ends (thesis §6.4).
+/// With `ReadIndex`, a read waits for a majority. With a valid lease, it completes immediately (thesis §6.4).
 #[test]
-fn reads_when_it_knows_that_it_leads() {
-    let readable = Effect::Indicate(Notice::Readable(5));
-    let mut asks = leader(SETTINGS);
-    let effects = asks.request(Demand::Read(5)).effects();
+fn leader_confirms_leadership_before_serving_read() {
+    let readable = Effect::Indicate(LogIndication::Readable(5));
+    let mut without_lease = leader(SETTINGS);
+    let effects = without_lease.request(LogRequest::Read(5)).effects();
     assert!(!effects.contains(&readable));
-    let late = hear(&mut asks, 1, appended(1, Outcome::Matches(1), 1));
-    assert!(!late.contains(&readable), "that was asked before the read");
-    let now = hear(&mut asks, 1, appended(1, Outcome::Matches(1), 2));
+    let late = receive(
+        &mut without_lease,
+        1,
+        append_entries_response(1, AppendResult::Matches(1), 1),
+    );
+    assert!(!late.contains(&readable), "round 1 started before the read");
+    let now = receive(
+        &mut without_lease,
+        1,
+        append_entries_response(1, AppendResult::Matches(1), 2),
+    );
     assert!(now.contains(&readable));
 
-    let mut has_lease = leader(Settings {
-        reads: Reads::Lease,
+    let mut with_lease = leader(Settings {
+        read_mode: ReadMode::Lease,
         ..SETTINGS
     });
-    has_lease.wait(MS.saturating_mul(139));
-    let effects = has_lease.request(Demand::Read(5)).effects();
+    with_lease.advance(MS.saturating_mul(139));
+    let effects = with_lease.request(LogRequest::Read(5)).effects();
     assert_eq!(effects, core::slice::from_ref(&readable));
-    has_lease.wait(MS);
-    let effects = has_lease.request(Demand::Read(5)).effects();
-    assert!(!effects.contains(&readable), "10 ms before the timeout");
+    with_lease.advance(MS);
+    let effects = with_lease.request(LogRequest::Read(5)).effects();
+    assert!(
+        !effects.contains(&readable),
+        "the lease expires 10 ms before the election timeout"
+    );
 }
 
-/// Two changes at once, or one before an entry of its own term is committed, could split the cluster (Ongaro 2015).
+/// Concurrent changes could create disjoint majorities. So could a change before the leader's first commit (Ongaro
+/// 2015).
 #[test]
-fn changes_the_members_one_at_a_time() {
+fn leader_allows_one_membership_change_at_a_time() {
     let settings = Settings {
         members: Some(2),
         ..SETTINGS
     };
-    let mut leader = member(settings);
-    leader.wait(MS.saturating_mul(150)).timer(Timer::Election);
-    let yes = Message::Voted {
+    let mut leader = server(settings);
+    leader
+        .advance(MS.saturating_mul(150))
+        .timer(Timer::Election);
+    let vote = Message::Voted {
         term: 1,
-        granted: true,
+        vote_granted: true,
     };
-    hear(&mut leader, 1, yes);
+    receive(&mut leader, 1, vote);
     leader.marks();
-    leader.request(Demand::Add(NodeId(2)));
+    leader.request(LogRequest::Add(NodeId(2)));
     assert_eq!(leader.marks(), ["change_postponed"]);
-    hear(&mut leader, 1, appended(1, Outcome::Matches(1), 1));
+    receive(
+        &mut leader,
+        1,
+        append_entries_response(1, AppendResult::Matches(1), 1),
+    );
     leader.timer(Timer::Submit);
     let three = [NodeId(0), NodeId(1), NodeId(2)];
-    assert_eq!(leader.layer.stable.log.members(), three);
-    leader.request(Demand::Remove(NodeId(1)));
+    assert_eq!(leader.layer.persistent.log.members(), three);
+    leader.request(LogRequest::Remove(NodeId(1)));
     assert_eq!(leader.marks(), ["membership_changed", "change_postponed"]);
 }
 
-/// Pieces that are lost, come twice, or are those of another leader, do not get into the state (thesis §5).
+/// The leader sends one chunk at a time, and duplicated chunks do not corrupt the snapshot (thesis §5).
 #[test]
-fn a_large_snapshot_comes_in_pieces() {
+fn large_snapshot_is_sent_in_chunks() {
     let mut leader = leader(SETTINGS);
-    let effects = leader.request(Demand::Append('a')).effects();
+    let effects = leader.request(LogRequest::Append('a')).effects();
     assert_eq!(sent(&effects, 1).len(), 1);
-    hear(&mut leader, 1, appended(1, Outcome::Matches(2), 1));
-    let (upto, state) = (2, vec![1, 2, 3, 4, 5, 6, 7]);
-    leader.request(Demand::Compact { upto, state }).effects();
-    let mut follower = member(SETTINGS);
-    let mut ask = |answer| {
-        let mut sent = sent(&hear(&mut leader, 2, appended(1, answer, 1)), 2);
-        assert!(sent.len() < 2, "one at a time");
+    receive(
+        &mut leader,
+        1,
+        append_entries_response(1, AppendResult::Matches(2), 1),
+    );
+    let (last_index, state) = (2, vec![1, 2, 3, 4, 5, 6, 7]);
+    leader
+        .request(LogRequest::Compact { last_index, state })
+        .effects();
+    let mut follower = server(SETTINGS);
+    let mut request = |response| {
+        let mut sent = sent(
+            &receive(&mut leader, 2, append_entries_response(1, response, 1)),
+            2,
+        );
+        assert!(sent.len() < 2, "only one chunk is in flight at a time");
         sent.pop()
     };
-    let first = ask(Outcome::Rejected { at: 2, hint: 1 }).expect("what it lacks");
-    let mut tell = |piece: &Message<char>| {
-        let answer = sent(&hear(&mut follower, 1, piece.clone()), 1);
-        let [Message::Appended { outcome, .. }] = answer[..] else {
-            panic!("{answer:?}");
+    let first = request(AppendResult::Rejected {
+        rejected_index: 2,
+        reject_hint: 1,
+    })
+    .expect("the leader sends the first chunk");
+    let mut deliver_chunk = |chunk: &Message<char>| {
+        let response = sent(&receive(&mut follower, 1, chunk.clone()), 1);
+        let [Message::Appended { result, .. }] = response[..] else {
+            panic!("{response:?}");
         };
-        outcome
+        result
     };
-    assert_eq!(tell(&first), Outcome::Holds(4));
-    assert_eq!(tell(&first), Outcome::Holds(4), "a second copy");
-    let last = ask(Outcome::Holds(4)).expect("the next piece");
-    assert_eq!(ask(Outcome::Holds(4)), None, "a second copy");
-    assert_eq!(tell(&last), Outcome::Matches(2));
-    let snapshot = follower.layer.stable.log.snapshot();
+    assert_eq!(deliver_chunk(&first), AppendResult::Holds(4));
+    assert_eq!(
+        deliver_chunk(&first),
+        AppendResult::Holds(4),
+        "a duplicate chunk is ignored"
+    );
+    let last = request(AppendResult::Holds(4)).expect("the leader sends the next chunk");
+    assert_eq!(
+        request(AppendResult::Holds(4)),
+        None,
+        "a duplicate response is ignored"
+    );
+    assert_eq!(deliver_chunk(&last), AppendResult::Matches(2));
+    let snapshot = follower.layer.persistent.log.snapshot();
     assert_eq!(snapshot.state, [1, 2, 3, 4, 5, 6, 7]);
-    assert_eq!(follower.layer.commit, 2);
+    assert_eq!(follower.layer.commit_index, 2);
 }
 
-/// What the network brings may be anything.
+/// The network can deliver arbitrary messages.
 #[test]
-fn nothing_that_nobody_can_have_meant_is_handled() {
-    let mut member = member(SETTINGS);
-    let members = Entry {
+fn drops_invalid_messages() {
+    let mut member = server(SETTINGS);
+    let members = LogEntry {
         term: 1,
-        item: Item::Members(vec![NodeId(3)]),
+        payload: EntryPayload::Members(vec![NodeId(3)]),
     };
-    let impossible = [
-        append(u64::MAX, at(0, 0), vec![], 0),
-        append(1, at(1, u64::MAX), vec![], 0),
-        append(1, at(0, 0), vec![members], 0),
+    let invalid = [
+        append_entries(u64::MAX, position(0, 0), vec![], 0),
+        append_entries(1, position(1, u64::MAX), vec![], 0),
+        append_entries(1, position(0, 0), vec![members], 0),
     ];
-    for msg in impossible {
-        assert_eq!(hear(&mut member, 1, msg), []);
+    for msg in invalid {
+        assert_eq!(receive(&mut member, 1, msg), []);
         assert_eq!(member.marks(), ["raft_message_refused"]);
     }
 }

@@ -1,12 +1,12 @@
-//! Registers: one value that every process may read and write, replicated without consensus.
+//! Replicated registers: a single value that every process can read and write, implemented without consensus.
 
 mod last_writer_wins;
 mod quorum;
-mod stamp;
+mod timestamp;
 
 pub use abstractions::register::*;
 pub use last_writer_wins::{LastWriterWins, Update};
 pub use quorum::{
-    Asks, QuorumMessage, QuorumRegister, QuorumSettings, Replica, Version, Versioned,
+    QuorumMessage, QuorumRegister, QuorumSettings, RequestTargets, StoredValue, Version, Versioned,
 };
-pub use stamp::{Stamp, Stamping};
+pub use timestamp::{Timestamp, TimestampKind};

@@ -1,12 +1,18 @@
-//! A register on quorums: who writes and who reads asks enough replicas that one of them knows the last value.
+//! A quorum-based atomic register (ABD). Read and write quorums overlap, so every operation reaches a replica that has
+//! the latest value.
 //!
-//! Source: Attiya, Bar-Noy and Dolev 1995 ("Sharing memory robustly in message-passing systems") for one writer; Lynch and Shvartsman
-//! 1997 for several; CGR ch. 4 (Read-Impose Write-Majority, Read-Impose Write-Consult-Majority). Needs perfect links, offers an atomic
-//! register. Cost: 4(n−1) messages and four message delays an operation; 2(n−1) and two for a write if there is one writer, and for
-//! a read that writes nothing back. Model: crash-recovery with stable storage, a majority up in the end. A perfect link promises
-//! nothing to a process that crashes, so a replica says when it has recovered, and is asked again.
-//! Where it fails: without enough replicas an operation waits. If a read quorum and a write quorum have no replica in common
-//! (R + W ≤ n), reads are stale. Without the write-back of reads, a later read may return an older value.
+//! Sources: Attiya, Bar-Noy and Dolev 1995 ("Sharing memory robustly in message-passing systems") for a single writer;
+//! Lynch and Shvartsman 1997 for multiple writers; CGR chapter 4 (Read-Impose Write-Majority, Read-Impose
+//! Write-Consult-Majority).
+//!
+//! * Requires perfect links. Provides an atomic register.
+//! * Cost: 4(n−1) messages and four message delays per operation. A single-writer write, or a read without write-back,
+//!   takes 2(n−1) messages and two delays.
+//! * Fault model: crash-recovery with stable storage. A majority must eventually stay up. Perfect links do not
+//!   guarantee delivery to a process that crashes, so a replica announces its restart, and the others resend their
+//!   requests.
+//! * Limitations: an operation blocks while no quorum is available. If read and write quorums do not overlap (R + W ≤
+//!   n), reads can be stale. Without write-back, a later read can return an older value than an earlier read.
 
 use core::fmt;
 use core::marker::PhantomData;
@@ -15,33 +21,33 @@ use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec;
 use alloc::vec::Vec;
 
-use abstractions::register::{Atomic, Operation, Register, Reply};
+use abstractions::register::{Atomic, Register, RegisterOperation, Reply};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use crate::gossip::send_to_some;
+use crate::gossip::send_to_random_peers;
 
-/// When a value was written: counted, not read off a clock.
+/// The logical timestamp of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Version {
-    /// Greater than that of every write that was over before.
-    pub count: u64,
-    /// The writer.
-    pub by: NodeId,
+    /// A counter that is higher than that of every write that completed earlier.
+    pub counter: u64,
+    /// The process that wrote the value. Breaks ties between equal counters.
+    pub writer: NodeId,
 }
 
 impl fmt::Display for Version {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.count, self.by)
+        write!(f, "{}/{}", self.counter, self.writer)
     }
 }
 
 /// A value and its version.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Versioned<V> {
-    /// The version.
+    /// The logical timestamp of the write.
     pub version: Version,
-    /// The value.
+    /// The written value.
     pub value: V,
 }
 
@@ -51,34 +57,36 @@ impl<V: fmt::Display> fmt::Display for Versioned<V> {
     }
 }
 
-/// What replicas say to each other. The number is that of the phase of an operation that it belongs to.
+/// A message between replicas. The `u64` is the phase id, which matches responses to requests.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum QuorumMessage<V> {
-    /// What do you hold?
+    /// Requests the replica's current value and version.
     Query(u64),
-    /// This, or nothing.
+    /// `QueryResponse`: the replica's value, or `None` if it has never stored one.
     Held(u64, Option<Versioned<V>>),
-    /// Hold this, if it is newer.
+    /// Requests that the replica store this value if it is newer than the replica's own.
     Store(u64, Versioned<V>),
-    /// I hold it, or something newer.
+    /// `StoreAck`: the replica has stored this value or a newer one.
     Stored(u64),
-    /// I was down, and may have missed a question or not answered it.
+    /// Announces that the sender has restarted and may have lost requests.
     Recovered,
 }
 
-/// Nobody counts so far.
-const GREATEST: u64 = 1 << 62;
+/// Upper bound for the version counter in a valid message. No real run reaches it.
+const MAX_COUNTER: u64 = 1 << 62;
 
 impl<V> QuorumMessage<V> {
-    /// Could one of so many processes have sent it? Nothing else is handled.
+    /// Returns whether a replica in a cluster of `nodes` nodes could have sent this message. Replicas drop invalid
+    /// messages.
     #[must_use]
-    pub fn is_possible(&self, nodes: u32) -> bool {
-        let exists = |held: &Versioned<V>| {
-            (1..=GREATEST).contains(&held.version.count) && held.version.by.0 < nodes
+    pub fn is_valid(&self, nodes: u32) -> bool {
+        let is_valid_version = |versioned: &Versioned<V>| {
+            (1..=MAX_COUNTER).contains(&versioned.version.counter)
+                && versioned.version.writer.0 < nodes
         };
         match self {
-            QuorumMessage::Held(_, held) => held.as_ref().is_none_or(exists),
-            QuorumMessage::Store(_, held) => exists(held),
+            QuorumMessage::Held(_, versioned) => versioned.as_ref().is_none_or(is_valid_version),
+            QuorumMessage::Store(_, versioned) => is_valid_version(versioned),
             QuorumMessage::Query(_) | QuorumMessage::Stored(_) | QuorumMessage::Recovered => true,
         }
     }
@@ -89,26 +97,26 @@ impl<V: fmt::Display> fmt::Display for QuorumMessage<V> {
         match self {
             QuorumMessage::Query(_) => f.write_str("Query"),
             QuorumMessage::Held(_, None) => f.write_str("Held{nothing}"),
-            QuorumMessage::Held(_, Some(held)) => write!(f, "Held{{{held}}}"),
-            QuorumMessage::Store(_, held) => write!(f, "Store{{{held}}}"),
+            QuorumMessage::Held(_, Some(versioned)) => write!(f, "Held{{{versioned}}}"),
+            QuorumMessage::Store(_, versioned) => write!(f, "Store{{{versioned}}}"),
             QuorumMessage::Stored(_) => f.write_str("Stored"),
             QuorumMessage::Recovered => f.write_str("Recovered"),
         }
     }
 }
 
-/// What a replica has on its disk, and the same in memory.
+/// The value that a replica stores on disk, with a copy in memory.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Replica<V>(pub Option<Versioned<V>>);
+pub struct StoredValue<V>(pub Option<Versioned<V>>);
 
-// Derived, it would ask for a default of the values.
-impl<V> Default for Replica<V> {
+// A derived impl would require `V: Default`.
+impl<V> Default for StoredValue<V> {
     fn default() -> Self {
-        Replica(None)
+        StoredValue(None)
     }
 }
 
-impl<V: Payload> Disk for Replica<V> {
+impl<V: Payload> Disk for StoredValue<V> {
     type Write = Versioned<V>;
 
     fn apply(&mut self, write: Versioned<V>) {
@@ -116,69 +124,71 @@ impl<V: Payload> Disk for Replica<V> {
     }
 }
 
-/// The settings of a register on quorums, the same at all replicas.
+/// Quorum register settings. All replicas must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct QuorumSettings {
-    /// How many replicas have to answer a query (R). `None`: a majority.
-    pub read: Option<u32>,
-    /// How many have to store a value (W). `None`: a majority.
-    pub write: Option<u32>,
-    /// Who reads a value makes sure first that enough replicas hold it.
+    /// Read quorum size (R). `None` means a majority.
+    pub read_quorum: Option<u32>,
+    /// Write quorum size (W). `None` means a majority.
+    pub write_quorum: Option<u32>,
+    /// Whether a read writes its value back to a write quorum before it returns.
     pub write_back: bool,
-    /// Only one process writes: it need not ask for the last version.
-    pub one_writer: bool,
-    /// Who is asked.
-    pub asks: Asks,
+    /// Whether only one process writes. A single writer skips the query phase.
+    pub single_writer: bool,
+    /// The replicas that receive each request.
+    pub targets: RequestTargets,
 }
 
-/// Who is asked for a value, and to store one.
+/// The set of replicas that receive each `Query` and `Store`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Asks {
-    /// All replicas; the first answers count.
+pub enum RequestTargets {
+    /// All replicas. The first responses form the quorum.
     All,
-    /// Only as many as have to answer: the process itself, and others that are drawn each time. One crash may hold it up.
+    /// Exactly one quorum: the local replica, and others chosen at random for each phase. A single crash can block the
+    /// operation.
     Quorum,
 }
 
-/// A replica of a register that holds a `V`, over links `Q`. It does one operation at a time, in the order in which it is asked.
+/// A replica of a register that holds a `V`, over links `Q`. It executes local operations one at a time, in request
+/// order.
 ///
-/// It marks `register_message_refused` for what nobody can have meant.
+/// Marks `register_message_refused` when it drops an invalid message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct QuorumRegister<V, Q> {
     settings: QuorumSettings,
-    /// What its disk holds, in memory.
-    held: Replica<V>,
-    /// What it is asked for; the first is under way.
-    asked: VecDeque<Operation<V>>,
+    /// In-memory copy of the value on disk.
+    stored: StoredValue<V>,
+    /// Pending operations. The first one is in progress.
+    pending: VecDeque<RegisterOperation<V>>,
     phase: Phase<V>,
-    /// The number of the phase. Clocks tell lives apart, so that no answer to an earlier one counts.
-    number: u64,
-    /// Who has answered in this phase.
-    answered: BTreeSet<NodeId>,
+    /// Id of the current phase. The high 32 bits are the incarnation, so responses from before a restart never match.
+    phase_id: u64,
+    /// The replicas that have responded in the current phase.
+    responders: BTreeSet<NodeId>,
     link: PhantomData<fn() -> Q>,
 }
 
-/// What the operation under way waits for.
+/// The phase of the current operation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Phase<V> {
     Idle,
-    /// Answers to a query; the newest so far.
+    /// Waiting for a read quorum. Holds the newest value received so far.
     Querying(Option<Versioned<V>>),
-    /// Replicas that store this.
+    /// Waiting for a write quorum to store this value.
     Storing(Versioned<V>),
 }
 
 impl<V, Q> QuorumRegister<V, Q> {
-    /// A replica that holds nothing.
+    /// Creates a replica with no value.
     #[must_use]
     pub const fn new(settings: QuorumSettings) -> Self {
         QuorumRegister {
             settings,
-            held: Replica(None),
-            asked: VecDeque::new(),
+            stored: StoredValue(None),
+            pending: VecDeque::new(),
             phase: Phase::Idle,
-            number: 0,
-            answered: BTreeSet::new(),
+            phase_id: 0,
+            responders: BTreeSet::new(),
             link: PhantomData,
         }
     }
@@ -188,28 +198,28 @@ impl<V: Payload, Q: AtLeast<Perfect>> Protocol for QuorumRegister<V, Q> {
     type Offers = Register<V, Atomic>;
     type Needs = Link<QuorumMessage<V>, Q>;
     type Timer = Never;
-    type Disk = Replica<V>;
+    type Disk = StoredValue<V>;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => {
-                self.number = u64::from(boot.incarnation) << 32;
+                self.phase_id = u64::from(boot.incarnation) << 32;
                 if boot.is_recovery() {
                     fx.send(Group::Others, QuorumMessage::Recovered);
                 }
-                self.held = boot.disk;
-                if let Some(held) = &self.held.0 {
-                    fx.indicate(Reply::Changed(vec![held.value.clone()]));
+                self.stored = boot.disk;
+                if let Some(versioned) = &self.stored.0 {
+                    fx.indicate(Reply::Changed(vec![versioned.value.clone()]));
                 }
             }
             Event::Request(operation) => {
-                self.asked.push_back(operation);
+                self.pending.push_back(operation);
                 if self.phase == Phase::Idle {
-                    self.begin(fx);
+                    self.start_next_operation(fx);
                 }
             }
             Event::Indication(Arrival { from, msg }) => {
-                if !msg.is_possible(fx.nodes()) || from.0 >= fx.nodes() {
+                if !msg.is_valid(fx.nodes()) || from.0 >= fx.nodes() {
                     return fx.mark("register_message_refused");
                 }
                 self.on_message(from, msg, fx);
@@ -222,253 +232,282 @@ impl<V: Payload, Q: AtLeast<Perfect>> Protocol for QuorumRegister<V, Q> {
 impl<V: Payload, Q: AtLeast<Perfect>> QuorumRegister<V, Q> {
     fn on_message(&mut self, from: NodeId, msg: QuorumMessage<V>, fx: &mut impl Effects<Self>) {
         match msg {
-            QuorumMessage::Query(number) => {
-                fx.send(from, QuorumMessage::Held(number, self.held.0.clone()));
+            QuorumMessage::Query(phase_id) => {
+                fx.send(from, QuorumMessage::Held(phase_id, self.stored.0.clone()));
             }
-            QuorumMessage::Store(number, value) => {
-                self.hold(value, fx);
-                fx.send(from, QuorumMessage::Stored(number));
+            QuorumMessage::Store(phase_id, value) => {
+                self.store_if_newer(value, fx);
+                fx.send(from, QuorumMessage::Stored(phase_id));
             }
-            QuorumMessage::Held(number, held) if number == self.number => {
+            QuorumMessage::Held(phase_id, versioned) if phase_id == self.phase_id => {
                 let Phase::Querying(newest) = &mut self.phase else {
                     return;
                 };
-                *newest = newest.take().max(held);
-                self.answered.insert(from);
+                *newest = newest.take().max(versioned);
+                self.responders.insert(from);
                 let newest = newest.clone();
-                if self.has(self.settings.read, fx) {
-                    self.on_newest(newest, fx);
+                if self.has_quorum(self.settings.read_quorum, fx) {
+                    self.on_query_complete(newest, fx);
                 }
             }
-            QuorumMessage::Stored(number) if number == self.number => {
+            QuorumMessage::Stored(phase_id) if phase_id == self.phase_id => {
                 let Phase::Storing(stored) = &self.phase else {
                     return;
                 };
-                self.answered.insert(from);
+                self.responders.insert(from);
                 let value = stored.value.clone();
-                if self.has(self.settings.write, fx) {
-                    self.end(vec![value], fx);
+                if self.has_quorum(self.settings.write_quorum, fx) {
+                    self.complete_operation(vec![value], fx);
                 }
             }
             QuorumMessage::Recovered => match &self.phase {
-                _ if self.answered.contains(&from) => (),
+                _ if self.responders.contains(&from) => (),
                 Phase::Idle => (),
-                Phase::Querying(_) => fx.send(from, QuorumMessage::Query(self.number)),
+                Phase::Querying(_) => fx.send(from, QuorumMessage::Query(self.phase_id)),
                 Phase::Storing(value) => {
-                    fx.send(from, QuorumMessage::Store(self.number, value.clone()))
+                    fx.send(from, QuorumMessage::Store(self.phase_id, value.clone()))
                 }
             },
-            // The answer to a phase that is over.
+            // Ignore responses to earlier phases.
             QuorumMessage::Held(..) | QuorumMessage::Stored(_) => (),
         }
     }
 
-    /// Stores a value, if it is newer.
-    fn hold(&mut self, value: Versioned<V>, fx: &mut impl Effects<Self>) {
-        let known = self.held.0.as_ref().map(|held| held.version);
+    /// Stores and persists `value` if it is newer than the local value.
+    fn store_if_newer(&mut self, value: Versioned<V>, fx: &mut impl Effects<Self>) {
+        let known = self.stored.0.as_ref().map(|versioned| versioned.version);
         if known < Some(value.version) {
-            self.held.apply(value.clone());
+            self.stored.apply(value.clone());
             fx.persist(value.clone());
             fx.indicate(Reply::Changed(vec![value.value]));
         }
     }
 
-    /// Have enough replicas answered?
-    fn has(&self, quorum: Option<u32>, fx: &mut impl Effects<Self>) -> bool {
-        self.answered.len() >= size(quorum, fx.nodes()) as usize
+    /// Returns whether a quorum has responded in the current phase.
+    fn has_quorum(&self, quorum: Option<u32>, fx: &mut impl Effects<Self>) -> bool {
+        self.responders.len() >= quorum_size(quorum, fx.nodes()) as usize
     }
 }
 
-/// How many replicas a quorum has.
-fn size(quorum: Option<u32>, nodes: u32) -> u32 {
+/// Returns the configured quorum size, or a majority by default.
+fn quorum_size(quorum: Option<u32>, nodes: u32) -> u32 {
     quorum.unwrap_or(nodes / 2 + 1)
 }
 
-/// The operation under way.
+/// Client side: the phases of a read or write.
 impl<V: Payload, Q: AtLeast<Perfect>> QuorumRegister<V, Q> {
-    /// Begins what was asked first.
-    fn begin(&mut self, fx: &mut impl Effects<Self>) {
-        match self.asked.front().cloned() {
+    /// Starts the next pending operation, if there is one.
+    fn start_next_operation(&mut self, fx: &mut impl Effects<Self>) {
+        match self.pending.front().cloned() {
             None => self.phase = Phase::Idle,
-            Some(Operation::Write(value)) if self.settings.one_writer => {
-                let last = self.held.0.clone();
+            Some(RegisterOperation::Write(value)) if self.settings.single_writer => {
+                let last = self.stored.0.clone();
                 self.write(last, value, fx);
             }
             Some(_) => {
-                let number = self.enter(Phase::Querying(None));
-                self.ask(self.settings.read, QuorumMessage::Query(number), fx);
+                let phase_id = self.enter_phase(Phase::Querying(None));
+                self.send_requests(
+                    self.settings.read_quorum,
+                    QuorumMessage::Query(phase_id),
+                    fx,
+                );
             }
         }
     }
 
-    /// This is the newest value that a read quorum holds.
-    fn on_newest(&mut self, newest: Option<Versioned<V>>, fx: &mut impl Effects<Self>) {
-        match (self.asked.front().cloned(), newest) {
-            (Some(Operation::Write(value)), newest) => self.write(newest, value, fx),
-            (_, Some(newest)) if self.settings.write_back => self.store(newest, fx),
-            (_, newest) => self.end(newest.into_iter().map(|it| it.value).collect(), fx),
+    /// Ends the query phase with the newest value that the read quorum returned.
+    fn on_query_complete(&mut self, newest: Option<Versioned<V>>, fx: &mut impl Effects<Self>) {
+        match (self.pending.front().cloned(), newest) {
+            (Some(RegisterOperation::Write(value)), newest) => self.write(newest, value, fx),
+            (_, Some(newest)) if self.settings.write_back => self.start_store_phase(newest, fx),
+            (_, newest) => {
+                self.complete_operation(newest.into_iter().map(|it| it.value).collect(), fx)
+            }
         }
     }
 
-    /// Writes a value over the `last` one.
+    /// Writes `value` with a version higher than both `last` and the local version.
     fn write(&mut self, last: Option<Versioned<V>>, value: V, fx: &mut impl Effects<Self>) {
-        let last = last.max(self.held.0.clone());
+        let last = last.max(self.stored.0.clone());
         let version = Version {
-            count: last.map_or(0, |last| last.version.count) + 1,
-            by: fx.me(),
+            counter: last.map_or(0, |last| last.version.counter) + 1,
+            writer: fx.me(),
         };
         let value = Versioned { version, value };
-        // Before anybody hears of it: after a crash it would use the same version again.
-        self.hold(value.clone(), fx);
-        self.store(value, fx);
+        // Persist before sending, or the writer could reuse the version after a crash.
+        self.store_if_newer(value.clone(), fx);
+        self.start_store_phase(value, fx);
     }
 
-    fn store(&mut self, value: Versioned<V>, fx: &mut impl Effects<Self>) {
-        let number = self.enter(Phase::Storing(value.clone()));
-        self.ask(self.settings.write, QuorumMessage::Store(number, value), fx);
+    fn start_store_phase(&mut self, value: Versioned<V>, fx: &mut impl Effects<Self>) {
+        let phase_id = self.enter_phase(Phase::Storing(value.clone()));
+        self.send_requests(
+            self.settings.write_quorum,
+            QuorumMessage::Store(phase_id, value),
+            fx,
+        );
     }
 
-    fn ask(&self, quorum: Option<u32>, msg: QuorumMessage<V>, fx: &mut impl Effects<Self>) {
-        match self.settings.asks {
-            Asks::All => fx.send(Group::All, msg),
-            Asks::Quorum => {
-                let (me, others) = (fx.me(), size(quorum, fx.nodes()) - 1);
+    fn send_requests(
+        &self,
+        quorum: Option<u32>,
+        msg: QuorumMessage<V>,
+        fx: &mut impl Effects<Self>,
+    ) {
+        match self.settings.targets {
+            RequestTargets::All => fx.send(Group::All, msg),
+            RequestTargets::Quorum => {
+                let (me, others) = (fx.me(), quorum_size(quorum, fx.nodes()) - 1);
                 fx.send(me, msg.clone());
-                send_to_some(fx, others, &msg);
+                send_to_random_peers(fx, others, &msg);
             }
         }
     }
 
-    fn enter(&mut self, phase: Phase<V>) -> u64 {
+    fn enter_phase(&mut self, phase: Phase<V>) -> u64 {
         self.phase = phase;
-        self.answered.clear();
-        self.number += 1;
-        self.number
+        self.responders.clear();
+        self.phase_id += 1;
+        self.phase_id
     }
 
-    /// It is done, and the next one begins.
-    fn end(&mut self, content: Vec<V>, fx: &mut impl Effects<Self>) {
+    /// Completes the current operation and starts the next one.
+    fn complete_operation(&mut self, content: Vec<V>, fx: &mut impl Effects<Self>) {
         self.phase = Phase::Idle;
-        match self.asked.pop_front() {
-            Some(Operation::Write(value)) => fx.indicate(Reply::Wrote(value)),
-            Some(Operation::Read) => fx.indicate(Reply::Value(content)),
+        match self.pending.pop_front() {
+            Some(RegisterOperation::Write(value)) => fx.indicate(Reply::Wrote(value)),
+            Some(RegisterOperation::Read) => fx.indicate(Reply::Value(content)),
             None => (),
         }
-        self.begin(fx);
+        self.start_next_operation(fx);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
-    type Member = QuorumRegister<char, Perfect>;
+    type Replica = QuorumRegister<char, Perfect>;
     type Message = QuorumMessage<char>;
 
     const SETTINGS: QuorumSettings = QuorumSettings {
-        read: None,
-        write: None,
+        read_quorum: None,
+        write_quorum: None,
         write_back: true,
-        one_writer: false,
-        asks: Asks::All,
+        single_writer: false,
+        targets: RequestTargets::All,
     };
 
-    fn versioned(count: u64, by: u32, value: char) -> Versioned<char> {
-        let by = NodeId(by);
-        let version = Version { count, by };
+    fn versioned(counter: u64, writer: u32, value: char) -> Versioned<char> {
+        let writer = NodeId(writer);
+        let version = Version { counter, writer };
         Versioned { version, value }
     }
 
-    fn hear(rig: &mut Rig<Member>, from: u32, msg: Message) -> Vec<Effect<Member>> {
+    fn receive(
+        harness: &mut TestHarness<Replica>,
+        from: u32,
+        msg: Message,
+    ) -> Vec<Effect<Replica>> {
         let from = NodeId(from);
-        rig.indication(Arrival { from, msg }).effects()
+        harness.indication(Arrival { from, msg }).effects()
     }
 
-    fn all(msg: Message) -> Effect<Member> {
+    fn all(msg: Message) -> Effect<Replica> {
         let to = Group::All;
         Effect::Request(Transmit { to, msg })
     }
 
     #[test]
-    fn a_write_asks_for_the_last_version_and_goes_above_it() {
-        let mut rig = Rig::new(Member::new(SETTINGS));
-        let asks = rig.boot().request(Operation::Write('a')).effects();
-        assert_eq!(asks, [all(Message::Query(1))]);
-        assert_eq!(hear(&mut rig, 0, Message::Held(1, None)), []);
+    fn write_queries_latest_version_and_increments_it() {
+        let mut harness = TestHarness::new(Replica::new(SETTINGS));
+        let queries = harness
+            .boot()
+            .request(RegisterOperation::Write('a'))
+            .effects();
+        assert_eq!(queries, [all(Message::Query(1))]);
+        assert_eq!(receive(&mut harness, 0, Message::Held(1, None)), []);
         let known = Some(versioned(4, 2, 'z'));
         let new = versioned(5, 0, 'a');
         assert_eq!(
-            hear(&mut rig, 1, Message::Held(1, known)),
+            receive(&mut harness, 1, Message::Held(1, known)),
             [
                 Effect::Persist(new.clone()),
                 Effect::Indicate(Reply::Changed(vec!['a'])),
                 all(Message::Store(2, new)),
             ]
         );
-        assert_eq!(hear(&mut rig, 0, Message::Stored(2)), []);
-        assert_eq!(hear(&mut rig, 0, Message::Stored(2)), [], "a second copy");
-        let done = hear(&mut rig, 2, Message::Stored(2));
+        assert_eq!(receive(&mut harness, 0, Message::Stored(2)), []);
+        assert_eq!(
+            receive(&mut harness, 0, Message::Stored(2)),
+            [],
+            "a duplicate acknowledgment is ignored"
+        );
+        let done = receive(&mut harness, 2, Message::Stored(2));
         assert_eq!(done, [Effect::Indicate(Reply::Wrote('a'))]);
     }
 
     #[test]
-    fn a_read_writes_back_what_it_returns() {
+    fn read_writes_back_value_before_returning() {
         for write_back in [true, false] {
             let settings = QuorumSettings {
                 write_back,
                 ..SETTINGS
             };
-            let mut rig = Rig::new(Member::new(settings));
-            rig.boot().request(Operation::Read).effects();
-            hear(&mut rig, 0, Message::Held(1, None));
+            let mut harness = TestHarness::new(Replica::new(settings));
+            harness.boot().request(RegisterOperation::Read).effects();
+            receive(&mut harness, 0, Message::Held(1, None));
             let known = versioned(1, 2, 'z');
-            let next = hear(&mut rig, 1, Message::Held(1, Some(known.clone())));
+            let next = receive(&mut harness, 1, Message::Held(1, Some(known.clone())));
             let value = Effect::Indicate(Reply::Value(vec!['z']));
             if write_back {
                 assert_eq!(next, [all(Message::Store(2, known))]);
-                hear(&mut rig, 1, Message::Stored(2));
-                assert_eq!(hear(&mut rig, 2, Message::Stored(2)), [value]);
+                receive(&mut harness, 1, Message::Stored(2));
+                assert_eq!(receive(&mut harness, 2, Message::Stored(2)), [value]);
             } else {
                 assert_eq!(next, [value]);
             }
         }
     }
 
-    /// Partial quorums, as Dynamo and its like have them.
+    /// Partial quorums, as in Dynamo-style systems.
     #[test]
-    fn a_read_may_ask_no_more_replicas_than_have_to_answer() {
+    fn read_can_query_exactly_one_quorum() {
         let settings = QuorumSettings {
-            read: Some(2),
-            asks: Asks::Quorum,
+            read_quorum: Some(2),
+            targets: RequestTargets::Quorum,
             ..SETTINGS
         };
-        let mut rig = Rig::new(Member::new(settings));
-        rig.as_node(NodeId(0), 5).choices(&[2]);
-        let asked = rig.boot().request(Operation::Read).effects();
+        let mut harness = TestHarness::new(Replica::new(settings));
+        harness.as_node(NodeId(0), 5).choices(&[2]);
+        let queries = harness.boot().request(RegisterOperation::Read).effects();
         let query = |to| {
             let to = NodeId(to).into();
             let msg = Message::Query(1);
             Effect::Request(Transmit { to, msg })
         };
-        assert_eq!(asked, [query(0), query(3)]);
+        assert_eq!(queries, [query(0), query(3)]);
     }
 
     #[test]
-    fn a_replica_holds_the_newest_value_whatever_comes_last() {
-        let mut rig = Rig::new(Member::new(SETTINGS));
+    fn replica_keeps_newest_value_despite_reordering() {
+        let mut harness = TestHarness::new(Replica::new(SETTINGS));
         let (old, new) = (versioned(2, 1, 'a'), versioned(2, 2, 'b'));
-        let stored = |number| {
+        let stored = |phase_id| {
             let to = NodeId(1).into();
-            let msg = Message::Stored(number);
+            let msg = Message::Stored(phase_id);
             Effect::Request(Transmit { to, msg })
         };
-        let first = hear(&mut rig, 1, Message::Store(7, new.clone()));
+        let first = receive(&mut harness, 1, Message::Store(7, new.clone()));
         assert_eq!(first[0], Effect::Persist(new));
         assert_eq!(first[2], stored(7));
-        assert_eq!(hear(&mut rig, 1, Message::Store(8, old)), [stored(8)]);
-        let nonsense = versioned(0, 1, 'c');
-        assert_eq!(hear(&mut rig, 1, Message::Store(9, nonsense)), []);
-        assert_eq!(rig.marks(), ["register_message_refused"]);
+        assert_eq!(
+            receive(&mut harness, 1, Message::Store(8, old)),
+            [stored(8)]
+        );
+        let invalid = versioned(0, 1, 'c');
+        assert_eq!(receive(&mut harness, 1, Message::Store(9, invalid)), []);
+        assert_eq!(harness.marks(), ["register_message_refused"]);
     }
 }

@@ -1,43 +1,44 @@
-//! How long to wait before trying again.
+//! Exponential backoff with jitter.
 //!
 //! Source: Brooker 2015, "Exponential backoff and jitter", AWS Architecture Blog.
 
 use sim_core::kernel::protocol::{Effects, Protocol};
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
-/// Resolution of jitter: a part of the wait is one of so many.
-const PARTS: u32 = 1 << 24;
+/// Resolution of the jitter: the number of equal steps into which the range of delays is divided.
+const JITTER_STEPS: u32 = 1 << 24;
 
-/// A row of waits: `base`, `base·factor`, `base·factor²`, .. up to `max`, and what is drawn from it.
+/// A backoff schedule. The delays are `base`, `base·factor`, `base·factor²` and so on, capped at `max` and randomized
+/// by `jitter`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Backoff {
-    /// The first wait.
-    pub base: Span,
-    /// Thousandths by which a wait is longer than the one before: 2000 doubles, 1000 is constant.
+    /// Initial delay.
+    pub base: SimDuration,
+    /// Backoff multiplier, in thousandths: 2000 doubles the delay, and 1000 keeps it constant.
     pub factor_permille: u32,
-    /// No wait is longer.
-    pub max: Span,
-    /// What is drawn.
+    /// Maximum delay.
+    pub max: SimDuration,
+    /// Randomization applied to each delay.
     pub jitter: Jitter,
 }
 
-/// What is drawn from a wait `v`.
+/// A strategy for randomizing a backoff delay `v`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Jitter {
-    /// `v` itself.
+    /// No jitter: exactly `v`.
     None,
-    /// Between 0 and `v`.
+    /// Uniform between 0 and `v`.
     Full,
-    /// Between `v/2` and `v`.
+    /// Uniform between `v/2` and `v`.
     Equal,
-    /// Between the base and three times the wait before, up to the largest; the factor does not count.
+    /// Uniform between `base` and three times the previous delay, capped at `max`. Ignores the multiplier.
     Decorrelated,
 }
 
 impl Backoff {
-    /// Doubles from `base` to `max`, with full jitter.
+    /// Creates a backoff that doubles from `base` up to `max`, with full jitter.
     #[must_use]
-    pub const fn exponential(base: Span, max: Span) -> Backoff {
+    pub const fn exponential(base: SimDuration, max: SimDuration) -> Backoff {
         Backoff {
             base,
             factor_permille: 2000,
@@ -46,44 +47,48 @@ impl Backoff {
         }
     }
 
-    /// The wait number `n`, from 0, without jitter.
+    /// Returns the delay before retry `n` (counted from 0), without jitter.
     #[must_use]
-    pub fn wait(&self, n: u32) -> Span {
-        let mut wait = self.base.min(self.max);
+    pub fn delay(&self, n: u32) -> SimDuration {
+        let mut delay = self.base.min(self.max);
         for _ in 0..n {
-            let next = u128::from(wait.as_nanos()) * u128::from(self.factor_permille) / 1000;
-            let next = Span::from_nanos(u64::try_from(next).unwrap_or(u64::MAX)).min(self.max);
-            // It has reached its end, or is constant.
-            if next == wait {
+            let next = u128::from(delay.as_nanos()) * u128::from(self.factor_permille) / 1000;
+            let next =
+                SimDuration::from_nanos(u64::try_from(next).unwrap_or(u64::MAX)).min(self.max);
+            // The delay has reached the cap or is constant.
+            if next == delay {
                 break;
             }
-            wait = next;
+            delay = next;
         }
-        wait
+        delay
     }
 
-    /// The wait number `n`, from 0, with jitter; `before` is the one before it.
-    pub fn draw<P: Protocol>(
+    /// Samples the delay before retry `n` (counted from 0), with jitter. `previous` is the delay before the previous
+    /// retry.
+    pub fn sample<P: Protocol>(
         &self,
         n: u32,
-        before: Option<Span>,
+        previous: Option<SimDuration>,
         fx: &mut impl Effects<P>,
-    ) -> Span {
-        let (least, most) = match self.jitter {
-            Jitter::None => return self.wait(n),
-            Jitter::Full => (Span::ZERO, self.wait(n)),
+    ) -> SimDuration {
+        let (lower, upper) = match self.jitter {
+            Jitter::None => return self.delay(n),
+            Jitter::Full => (SimDuration::ZERO, self.delay(n)),
             Jitter::Equal => {
-                let wait = self.wait(n);
-                (Span::from_nanos(wait.as_nanos() / 2), wait)
+                let delay = self.delay(n);
+                (SimDuration::from_nanos(delay.as_nanos() / 2), delay)
             }
             Jitter::Decorrelated => {
-                let before = before.unwrap_or(self.base);
-                (self.base, before.saturating_mul(3).max(self.base))
+                let previous = previous.unwrap_or(self.base);
+                (self.base, previous.saturating_mul(3).max(self.base))
             }
         };
-        let range = u128::from(most.as_nanos() - least.as_nanos());
-        let part = u128::from(fx.pick("jitter", PARTS));
-        let above = u64::try_from(range * part / u128::from(PARTS)).unwrap_or(u64::MAX);
-        least.saturating_add(Span::from_nanos(above)).min(self.max)
+        let range = u128::from(upper.as_nanos() - lower.as_nanos());
+        let step = u128::from(fx.pick("jitter", JITTER_STEPS));
+        let offset = u64::try_from(range * step / u128::from(JITTER_STEPS)).unwrap_or(u64::MAX);
+        lower
+            .saturating_add(SimDuration::from_nanos(offset))
+            .min(self.max)
     }
 }

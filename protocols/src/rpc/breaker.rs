@@ -1,89 +1,95 @@
-//! A circuit breaker: do not ask who does not answer.
+//! A circuit breaker, which fails fast instead of calling an unresponsive server.
 //!
-//! Source: Nygard, *Release It!* (2007), ch. 5. Closed, it counts failures; open, it lets nothing through; half-open, one probe at
-//! a time, until enough of them succeeded.
+//! Source: Nygard, *Release It!* (2007), ch. 5. A closed breaker counts failures. An open breaker rejects every
+//! attempt. A half-open breaker admits one probe at a time and closes after enough probes have succeeded.
 
 use alloc::collections::VecDeque;
 
 use sim_core::kernel::time::LocalTime;
 
-use super::policy::BreakerSettings;
+use super::policy::CircuitBreakerSettings;
 
-/// The breaker before one server.
+/// The circuit breaker for one server.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Breaker {
-    settings: BreakerSettings,
+pub struct CircuitBreaker {
+    settings: CircuitBreakerSettings,
     state: State,
-    /// How often it has opened: what was sent before tells nothing of the time after.
-    opened: u32,
+    /// Number of times the breaker has opened. Results of attempts from an earlier generation are ignored.
+    generation: u32,
 }
 
-/// What an attempt was admitted with.
+/// Permission for one attempt, tagged with the generation of the breaker that issued it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Permit(u32);
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum State {
-    /// When the last failures were, no more than open it.
+    /// Times of the recent failures, oldest first. There are fewer than the failure threshold.
     Closed(VecDeque<LocalTime>),
     Open {
         since: LocalTime,
     },
     HalfOpen {
-        /// How many probes have succeeded.
-        succeeded: u32,
-        /// When the one went out that is under way. If it never comes back, another may follow after a while.
-        probe: Option<LocalTime>,
+        /// Number of successful probes.
+        successes: u32,
+        /// Send time of the probe in flight. If that probe never completes, another is admitted after the reset
+        /// timeout.
+        probe_sent_at: Option<LocalTime>,
     },
 }
 
-impl Breaker {
-    /// A closed one.
+impl CircuitBreaker {
+    /// Creates a closed breaker.
     #[must_use]
-    pub const fn new(settings: BreakerSettings) -> Self {
-        Breaker {
+    pub const fn new(settings: CircuitBreakerSettings) -> Self {
+        CircuitBreaker {
             settings,
             state: State::Closed(VecDeque::new()),
-            opened: 0,
+            generation: 0,
         }
     }
 
-    /// May an attempt be made? If so, it is.
-    pub fn admits(&mut self, now: LocalTime) -> Option<Permit> {
-        let is_free = match &mut self.state {
+    /// Returns a permit if the breaker admits an attempt now. The caller must then make the attempt, because it may
+    /// count as a probe.
+    pub fn try_acquire(&mut self, now: LocalTime) -> Option<Permit> {
+        let is_admitted = match &mut self.state {
             State::Closed(_) => true,
             State::Open { since } => {
-                let is_over = now.since(*since) >= self.settings.reset;
-                if is_over {
+                let reset_elapsed = now.since(*since) >= self.settings.reset_timeout;
+                if reset_elapsed {
                     self.state = State::HalfOpen {
-                        succeeded: 0,
-                        probe: Some(now),
+                        successes: 0,
+                        probe_sent_at: Some(now),
                     };
                 }
-                is_over
+                reset_elapsed
             }
-            State::HalfOpen { probe, .. } => {
-                let is_free = probe.is_none_or(|sent| now.since(sent) >= self.settings.reset);
-                if is_free {
-                    *probe = Some(now);
+            State::HalfOpen { probe_sent_at, .. } => {
+                let is_admitted =
+                    probe_sent_at.is_none_or(|sent| now.since(sent) >= self.settings.reset_timeout);
+                if is_admitted {
+                    *probe_sent_at = Some(now);
                 }
-                is_free
+                is_admitted
             }
         };
-        is_free.then_some(Permit(self.opened))
+        is_admitted.then_some(Permit(self.generation))
     }
 
-    /// An attempt was answered; true if that closed it.
-    pub fn succeeded(&mut self, permit: Permit) -> bool {
-        if permit != Permit(self.opened) {
+    /// Records a successful attempt. Returns `true` if this closed the breaker.
+    pub fn record_success(&mut self, permit: Permit) -> bool {
+        if permit != Permit(self.generation) {
             return false;
         }
         match &mut self.state {
             State::Closed(_) | State::Open { .. } => false,
-            State::HalfOpen { succeeded, probe } => {
-                *succeeded += 1;
-                *probe = None;
-                let closes = *succeeded >= self.settings.probes;
+            State::HalfOpen {
+                successes,
+                probe_sent_at,
+            } => {
+                *successes += 1;
+                *probe_sent_at = None;
+                let closes = *successes >= self.settings.success_threshold;
                 if closes {
                     self.state = State::Closed(VecDeque::new());
                 }
@@ -92,9 +98,9 @@ impl Breaker {
         }
     }
 
-    /// An attempt was refused, or not answered in time; true if that opened it.
-    pub fn failed(&mut self, permit: Permit, now: LocalTime) -> bool {
-        if permit != Permit(self.opened) {
+    /// Records an attempt that was rejected or timed out. Returns `true` if this opened the breaker.
+    pub fn record_failure(&mut self, permit: Permit, now: LocalTime) -> bool {
+        if permit != Permit(self.generation) {
             return false;
         }
         let opens = match &mut self.state {
@@ -102,19 +108,19 @@ impl Breaker {
                 let settings = &self.settings;
                 while failures
                     .front()
-                    .is_some_and(|at| now.since(*at) > settings.within)
+                    .is_some_and(|at| now.since(*at) > settings.window)
                 {
                     failures.pop_front();
                 }
                 failures.push_back(now);
-                failures.len() >= settings.failures as usize
+                failures.len() >= settings.failure_threshold as usize
             }
             State::Open { .. } => false,
             State::HalfOpen { .. } => true,
         };
         if opens {
             self.state = State::Open { since: now };
-            self.opened += 1;
+            self.generation += 1;
         }
         opens
     }
@@ -123,65 +129,77 @@ impl Breaker {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::time::Span;
+    use sim_core::kernel::time::SimDuration;
 
     fn at(ms: u64) -> LocalTime {
-        LocalTime::default().after(Span::from_millis(ms))
+        LocalTime::default().after(SimDuration::from_millis(ms))
     }
 
-    fn breaker() -> Breaker {
-        Breaker::new(BreakerSettings {
-            failures: 3,
-            within: Span::from_millis(100),
-            reset: Span::from_millis(50),
-            probes: 2,
+    fn breaker() -> CircuitBreaker {
+        CircuitBreaker::new(CircuitBreakerSettings {
+            failure_threshold: 3,
+            window: SimDuration::from_millis(100),
+            reset_timeout: SimDuration::from_millis(50),
+            success_threshold: 2,
         })
     }
 
     #[test]
     fn opens_after_enough_failures_within_the_window() {
         let mut breaker = breaker();
-        let permit = breaker.admits(at(0)).expect("it is closed");
-        assert!(!breaker.failed(permit, at(0)) && !breaker.failed(permit, at(90)));
-        assert!(!breaker.failed(permit, at(101)), "the first one is too old");
-        assert_eq!(breaker.admits(at(102)), Some(permit));
-        assert!(breaker.failed(permit, at(103)));
-        assert_eq!(breaker.admits(at(152)), None);
+        let permit = breaker.try_acquire(at(0)).expect("the breaker is closed");
+        assert!(!breaker.record_failure(permit, at(0)) && !breaker.record_failure(permit, at(90)));
+        assert!(
+            !breaker.record_failure(permit, at(101)),
+            "the first failure is outside the window"
+        );
+        assert_eq!(breaker.try_acquire(at(102)), Some(permit));
+        assert!(breaker.record_failure(permit, at(103)));
+        assert_eq!(breaker.try_acquire(at(152)), None);
     }
 
-    fn open() -> (Breaker, Permit) {
+    fn open() -> (CircuitBreaker, Permit) {
         let mut breaker = breaker();
-        let permit = breaker.admits(at(0)).expect("it is closed");
-        let opened = (0..3).filter(|_| breaker.failed(permit, at(0)));
+        let permit = breaker.try_acquire(at(0)).expect("the breaker is closed");
+        let opened = (0..3).filter(|_| breaker.record_failure(permit, at(0)));
         assert_eq!(opened.count(), 1);
         (breaker, permit)
     }
 
     #[test]
-    fn closes_after_probes_one_at_a_time() {
+    fn closes_after_sequential_probes_succeed() {
         let (mut breaker, _) = open();
-        let probe = breaker.admits(at(50)).expect("a probe");
-        assert_eq!(breaker.admits(at(51)), None, "one at a time");
-        assert!(!breaker.succeeded(probe));
-        let probe = breaker.admits(at(52)).expect("another");
-        assert!(breaker.succeeded(probe), "two in a row");
-        assert!(breaker.admits(at(53)).is_some() && breaker.admits(at(53)).is_some());
+        let probe = breaker.try_acquire(at(50)).expect("a probe is admitted");
+        assert_eq!(
+            breaker.try_acquire(at(51)),
+            None,
+            "only one probe at a time"
+        );
+        assert!(!breaker.record_success(probe));
+        let probe = breaker
+            .try_acquire(at(52))
+            .expect("a second probe is admitted");
+        assert!(
+            breaker.record_success(probe),
+            "two consecutive successes close the breaker"
+        );
+        assert!(breaker.try_acquire(at(53)).is_some() && breaker.try_acquire(at(53)).is_some());
     }
 
     #[test]
-    fn a_probe_that_fails_opens_it_and_one_that_is_lost_does_not_keep_it_shut() {
+    fn failed_probe_reopens_and_lost_probe_is_replaced() {
         let (mut breaker, _) = open();
-        let probe = breaker.admits(at(50)).expect("a probe");
-        assert!(breaker.failed(probe, at(60)));
-        assert!(breaker.admits(at(109)).is_none() && breaker.admits(at(110)).is_some());
-        assert!(breaker.admits(at(159)).is_none() && breaker.admits(at(160)).is_some());
+        let probe = breaker.try_acquire(at(50)).expect("a probe is admitted");
+        assert!(breaker.record_failure(probe, at(60)));
+        assert!(breaker.try_acquire(at(109)).is_none() && breaker.try_acquire(at(110)).is_some());
+        assert!(breaker.try_acquire(at(159)).is_none() && breaker.try_acquire(at(160)).is_some());
     }
 
     #[test]
-    fn what_was_sent_before_it_opened_is_no_probe() {
+    fn ignores_attempts_sent_before_opening() {
         let (mut breaker, old) = open();
-        let probe = breaker.admits(at(50)).expect("a probe");
-        assert!(!breaker.failed(old, at(51)) && !breaker.succeeded(old));
-        assert!(!breaker.succeeded(probe));
+        let probe = breaker.try_acquire(at(50)).expect("a probe is admitted");
+        assert!(!breaker.record_failure(old, at(51)) && !breaker.record_success(old));
+        assert!(!breaker.record_success(probe));
     }
 }

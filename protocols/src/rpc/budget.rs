@@ -1,43 +1,45 @@
-//! A retry budget: retries are a share of the calls, so that they cannot multiply the load of who is overloaded.
+//! A retry budget, which limits retries to a fraction of all calls so that they cannot multiply the load on an
+//! overloaded server.
 //!
 //! Source: Beyer et al., *Site Reliability Engineering* (2016), ch. 21, "client-side throttling"; Finagle's `RetryBudget`.
 
-use super::policy::BudgetSettings;
+use super::policy::RetryBudgetSettings;
 
-/// Tokens, in thousandths.
+/// A token bucket for retries and hedged requests. The balance is kept in thousandths of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Budget {
-    settings: BudgetSettings,
-    permille: u64,
+pub struct RetryBudget {
+    settings: RetryBudgetSettings,
+    balance_permille: u64,
 }
 
-impl Budget {
-    /// A full one.
+impl RetryBudget {
+    /// Creates a full budget.
     #[must_use]
-    pub const fn new(settings: BudgetSettings) -> Self {
-        Budget {
+    pub const fn new(settings: RetryBudgetSettings) -> Self {
+        RetryBudget {
             settings,
-            permille: settings.burst as u64 * 1000,
+            balance_permille: settings.burst as u64 * 1000,
         }
     }
 
-    /// A call brings in its part of a token.
+    /// Deposits the fraction of a token that one call earns.
     pub fn deposit(&mut self) {
-        let most = u64::from(self.settings.burst) * 1000;
-        self.permille = (self.permille + u64::from(self.settings.permille)).min(most);
+        let max_balance = u64::from(self.settings.burst) * 1000;
+        self.balance_permille =
+            (self.balance_permille + u64::from(self.settings.deposit_permille)).min(max_balance);
     }
 
-    /// Is there a token?
+    /// Returns `true` if at least one whole token is available.
     #[must_use]
     pub const fn has_token(&self) -> bool {
-        self.permille >= 1000
+        self.balance_permille >= 1000
     }
 
-    /// A retry takes a token out; false if there is none.
+    /// Withdraws one token for a retry. Returns `false` if none is available.
     pub const fn withdraw(&mut self) -> bool {
         let enough = self.has_token();
         if enough {
-            self.permille -= 1000;
+            self.balance_permille -= 1000;
         }
         enough
     }
@@ -48,9 +50,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn retries_are_a_share_of_the_calls_and_a_burst() {
-        let mut budget = Budget::new(BudgetSettings {
-            permille: 100,
+    fn allows_a_burst_plus_a_fraction_of_calls() {
+        let mut budget = RetryBudget::new(RetryBudgetSettings {
+            deposit_permille: 100,
             burst: 2,
         });
         let mut retries = 0;
@@ -58,13 +60,13 @@ mod tests {
             budget.deposit();
             retries += u32::from(budget.withdraw());
         }
-        assert_eq!(retries, 101, "2 at first, then one for every ten calls");
+        assert_eq!(retries, 101, "a burst of 2, then one retry per ten calls");
     }
 
     #[test]
-    fn no_more_is_saved_than_the_burst() {
-        let mut budget = Budget::new(BudgetSettings {
-            permille: 1000,
+    fn balance_is_capped_at_the_burst() {
+        let mut budget = RetryBudget::new(RetryBudgetSettings {
+            deposit_permille: 1000,
             burst: 3,
         });
         (0..100).for_each(|_| budget.deposit());

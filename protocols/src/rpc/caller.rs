@@ -1,300 +1,321 @@
-//! A caller: makes attempts, waits, and tells the outcome.
+//! The calling side of an RPC: attempts, timeouts, retries and hedging.
 //!
-//! A part of [clients](super::Client), and of [servers](super::Server) that ask others. A call is reported as rejected only
-//! if every attempt was rejected and the links cannot duplicate a request. Otherwise the outcome of a call without a reply is unknown.
+//! Both [clients](super::Client) and [servers](super::Server) that call backends contain a caller. A call is reported
+//! as rejected only if every attempt was rejected and the links cannot duplicate a request. Otherwise the outcome of a
+//! call without a reply is unknown.
 
-mod choice;
+mod balancing;
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use abstractions::rpc::{Cause, Key, Outcome, Service};
+use abstractions::rpc::{CallOutcome, FailureCause, IdempotencyKey, Service};
 use sim_core::kernel::prelude::*;
 
-use super::breaker::{Breaker, Permit};
-use super::budget::Budget;
-use super::message::{Answer, CallId, Message, Timer};
-use super::policy::Policy;
+use super::breaker::{CircuitBreaker, Permit};
+use super::budget::RetryBudget;
+use super::message::{CallId, CallResult, Message, Timer};
+use super::policy::CallPolicy;
 
-/// A process that calls others.
+/// The state of a process's outgoing calls.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Caller<S: Service> {
-    policy: Policy,
+    policy: CallPolicy,
     servers: Vec<NodeId>,
     incarnation: u32,
-    /// The number of the last call.
-    calls: u32,
-    /// Whose turn it is, or who leads.
-    turn: u32,
-    budget: Option<Budget>,
-    breakers: BTreeMap<NodeId, Breaker>,
-    open: BTreeMap<u32, OpenCall<S::Request>>,
+    /// Sequence number of the most recent call.
+    last_call_number: u32,
+    /// Index of the next server in round-robin order, or of the presumed leader.
+    server_index: u32,
+    budget: Option<RetryBudget>,
+    breakers: BTreeMap<NodeId, CircuitBreaker>,
+    pending: BTreeMap<u32, PendingCall<S::Request>>,
 }
 
-/// A call that is to be made.
+/// The parameters of a new call.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct NewCall<Q> {
-    /// Whose operation it is.
-    pub key: Key,
-    /// What is to be carried out.
+    /// Idempotency key.
+    pub key: IdempotencyKey,
+    /// Operation to execute.
     pub request: Q,
-    /// The one server that can do it; `None`: any.
-    pub by: Option<NodeId>,
-    /// Until when, on the monotonic clock.
-    pub until: Option<LocalTime>,
-    /// The client's watermark; `None`: this process is the client.
-    pub done_below: Option<u32>,
+    /// Server that must handle the call. If `None`, the load balancer picks one.
+    pub target: Option<NodeId>,
+    /// Deadline, on the monotonic clock.
+    pub deadline: Option<LocalTime>,
+    /// The client's watermark, or `None` if this process is the client.
+    pub first_incomplete: Option<u32>,
 }
 
-/// A call that has not ended.
+/// A call that has not completed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct OpenCall<Q> {
+struct PendingCall<Q> {
     call: NewCall<Q>,
-    sent: Vec<Attempt>,
+    attempts: Vec<Attempt>,
     retries: u32,
-    /// The wait before the last retry.
-    waited: Option<Span>,
-    /// It backs off, or waits for an answer.
-    backs_off: bool,
-    /// How often it was sent elsewhere since it last backed off.
-    sent_on: u32,
+    /// Backoff delay before the most recent retry.
+    last_backoff: Option<SimDuration>,
+    /// Whether the call is backing off, as opposed to waiting for a reply.
+    is_backing_off: bool,
+    /// Number of redirects since the last backoff.
+    redirects: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Attempt {
     to: NodeId,
-    at: LocalTime,
-    /// What the breaker before the server let it through with.
+    sent_at: LocalTime,
+    /// Permit from the server's circuit breaker, if there is a breaker.
     permit: Option<Permit>,
-    state: State,
+    state: AttemptState,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum State {
-    Waits,
-    Answered,
+enum AttemptState {
+    InFlight,
+    Replied,
     TimedOut,
-    Refused,
-    /// The server does not know either.
+    Rejected,
+    /// The server replied that it does not know the outcome.
     Unknown,
 }
 
-/// A call that has ended.
+/// A completed call and its outcome.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Ended<Q, R> {
-    /// Its number at this caller.
+pub struct CompletedCall<Q, R> {
+    /// Sequence number of the call at this caller.
     pub number: u32,
-    /// Whose operation it was.
-    pub key: Key,
-    /// What was to be carried out.
+    /// Idempotency key.
+    pub key: IdempotencyKey,
+    /// Requested operation.
     pub request: Q,
-    /// How it ended.
-    pub outcome: Outcome<R>,
-    /// How often it was sent.
+    /// Outcome of the call.
+    pub outcome: CallOutcome<R>,
+    /// Number of attempts, including retries and hedged requests.
     pub attempts: u32,
 }
 
-type EndedOf<S> = Ended<<S as Service>::Request, <S as Service>::Reply>;
+type CompletedCallOf<S> = CompletedCall<<S as Service>::Request, <S as Service>::Reply>;
 
 impl<S: Service> Caller<S> {
-    /// A caller of these servers.
+    /// Creates a caller for the given servers.
     ///
     /// # Panics
-    /// If there are none.
+    /// Panics if `servers` is empty.
     #[must_use]
-    pub fn new(policy: Policy, servers: Vec<NodeId>) -> Self {
-        assert!(!servers.is_empty(), "a caller calls somebody");
+    pub fn new(policy: CallPolicy, servers: Vec<NodeId>) -> Self {
+        assert!(!servers.is_empty(), "a caller needs at least one server");
         Caller {
-            budget: policy.budget.map(Budget::new),
+            budget: policy.budget.map(RetryBudget::new),
             policy,
             servers,
             incarnation: 0,
-            calls: 0,
-            turn: 0,
+            last_call_number: 0,
+            server_index: 0,
             breakers: BTreeMap::new(),
-            open: BTreeMap::new(),
+            pending: BTreeMap::new(),
         }
     }
 
-    /// A new life begins.
+    /// Sets the incarnation when the process starts or restarts.
     pub const fn boot(&mut self, incarnation: u32) {
         self.incarnation = incarnation;
     }
 
-    /// Its life.
+    /// Returns the incarnation of the process.
     pub const fn incarnation(&self) -> u32 {
         self.incarnation
     }
 
-    /// What it does when no answer comes.
-    pub const fn policy(&self) -> &Policy {
+    /// Returns the call policy.
+    pub const fn policy(&self) -> &CallPolicy {
         &self.policy
     }
 
-    /// Whom it calls.
+    /// Returns the servers that this caller calls.
     pub fn servers(&self) -> &[NodeId] {
         &self.servers
     }
 
-    /// The number of the next call.
-    pub const fn next(&self) -> u32 {
-        self.calls + 1
+    /// Returns the sequence number that the next call will get.
+    pub const fn next_call_number(&self) -> u32 {
+        self.last_call_number + 1
     }
 
-    /// How many calls are open.
-    pub fn under_way(&self) -> usize {
-        self.open.len()
+    /// Returns the number of calls in flight.
+    pub fn in_flight(&self) -> usize {
+        self.pending.len()
     }
 
-    /// Until when a call that begins now may take: the policy's deadline, or what is left of the one that came along.
-    pub fn until<P: Protocol>(
+    /// Returns the deadline for a call that starts now: the policy's deadline or the `inherited` one, whichever is
+    /// earlier. The inherited deadline applies only if the policy propagates deadlines.
+    pub fn effective_deadline<P: Protocol>(
         &self,
-        given: Option<LocalTime>,
+        inherited: Option<LocalTime>,
         fx: &mut impl Effects<P>,
     ) -> Option<LocalTime> {
-        let given = given.filter(|_| self.policy.propagates);
+        let inherited = inherited.filter(|_| self.policy.propagate_deadline);
         let Some(own) = self.policy.deadline else {
-            return given;
+            return inherited;
         };
         let own = fx.monotonic().after(own);
-        Some(given.map_or(own, |given| given.min(own)))
+        Some(inherited.map_or(own, |inherited| inherited.min(own)))
     }
 
-    /// Begins a call; gives its end if it has ended at once.
+    /// Starts a call. Returns the completed call if it fails immediately.
     pub fn call<P, Q>(
         &mut self,
         call: NewCall<S::Request>,
         fx: &mut impl Effects<P>,
-    ) -> Option<EndedOf<S>>
+    ) -> Option<CompletedCallOf<S>>
     where
         P: Protocol<Needs = Link<Message<S::Request, S::Reply>, Q>, Timer = Timer>,
         Q: Guarantee,
     {
-        self.calls += 1;
-        let number = self.calls;
-        let is_full = |most| self.open.len() >= most as usize;
-        let fails = if self.policy.in_flight.is_some_and(is_full) {
+        self.last_call_number += 1;
+        let number = self.last_call_number;
+        let is_full = |limit| self.pending.len() >= limit as usize;
+        let failure = if self.policy.max_in_flight.is_some_and(is_full) {
             fx.mark("too_many_calls");
-            Some(Cause::TooMany)
-        } else if call.until.is_some_and(|until| until <= fx.monotonic()) {
-            Some(Cause::TooLate)
+            Some(FailureCause::TooMany)
+        } else if call
+            .deadline
+            .is_some_and(|deadline| deadline <= fx.monotonic())
+        {
+            Some(FailureCause::TooLate)
         } else {
             None
         };
-        let open = OpenCall {
+        let pending = PendingCall {
             call,
-            sent: Vec::new(),
+            attempts: Vec::new(),
             retries: 0,
-            waited: None,
-            backs_off: false,
-            sent_on: 0,
+            last_backoff: None,
+            is_backing_off: false,
+            redirects: 0,
         };
-        if let Some(cause) = fails {
-            return Some(open.ended(number, Outcome::Failed(cause)));
+        if let Some(cause) = failure {
+            return Some(pending.into_completed(number, CallOutcome::Failed(cause)));
         }
         if let Some(budget) = &mut self.budget {
             budget.deposit();
         }
-        self.open.insert(number, open);
-        let ended = self.send(number, fx);
-        if let (None, Some(hedge)) = (&ended, self.policy.hedge) {
-            fx.arm(Timer::Hedge(number), hedge.after);
+        self.pending.insert(number, pending);
+        let completed = self.start_attempt(number, fx);
+        if let (None, Some(hedge)) = (&completed, self.policy.hedge) {
+            fx.arm(Timer::Hedge(number), hedge.delay);
         }
-        ended
+        completed
     }
 
-    /// An answer is there.
+    /// Handles a reply. Returns the call if the reply completes it.
     pub fn on_reply<P, Q>(
         &mut self,
         from: NodeId,
-        reply: (CallId, u32, Answer<S::Reply>),
+        reply: (CallId, u32, CallResult<S::Reply>),
         fx: &mut impl Effects<P>,
-    ) -> Option<EndedOf<S>>
+    ) -> Option<CompletedCallOf<S>>
     where
         P: Protocol<Needs = Link<Message<S::Request, S::Reply>, Q>, Timer = Timer>,
         Q: Guarantee,
     {
-        let (call_id, attempt, answer) = reply;
+        let (call_id, attempt, result) = reply;
         let (number, now) = (call_id.number, fx.monotonic());
-        let place = attempt.checked_sub(1)? as usize;
-        let open = self.open.get_mut(&number);
-        let open = open.filter(|_| call_id.incarnation == self.incarnation)?;
-        let sent = open.sent.get_mut(place).filter(|sent| sent.to == from)?;
-        let (was, permit) = (sent.state, sent.permit);
-        if was == State::TimedOut && self.policy.cancels {
+        let index = attempt.checked_sub(1)? as usize;
+        let pending = self.pending.get_mut(&number);
+        let pending = pending.filter(|_| call_id.incarnation == self.incarnation)?;
+        let sent = pending
+            .attempts
+            .get_mut(index)
+            .filter(|sent| sent.to == from)?;
+        let (previous_state, permit) = (sent.state, sent.permit);
+        if previous_state == AttemptState::TimedOut && self.policy.cancel_on_timeout {
             return None;
         }
-        sent.state = match &answer {
-            Answer::Done(_) | Answer::Expired => State::Answered,
-            Answer::Refused | Answer::Elsewhere(_) => State::Refused,
-            Answer::Unknown => State::Unknown,
+        sent.state = match &result {
+            CallResult::Done(_) | CallResult::Expired => AttemptState::Replied,
+            CallResult::Refused | CallResult::Elsewhere(_) => AttemptState::Rejected,
+            CallResult::Unknown => AttemptState::Unknown,
         };
-        match answer {
-            Answer::Done(reply) => {
-                let retried = open.retries > 0;
-                self.succeeded(from, permit, fx);
+        match result {
+            CallResult::Done(reply) => {
+                let retried = pending.retries > 0;
+                self.record_success(from, permit, fx);
                 if retried {
                     fx.mark("retry_succeeded");
                 }
-                return self.end(number, Outcome::Success(reply), fx);
+                return self.complete(number, CallOutcome::Success(reply), fx);
             }
-            Answer::Expired => {
-                self.succeeded(from, permit, fx);
-                return self.end(number, Outcome::Expired, fx);
+            CallResult::Expired => {
+                self.record_success(from, permit, fx);
+                return self.complete(number, CallOutcome::Expired, fx);
             }
-            // Once an attempt has timed out it has been counted.
-            Answer::Elsewhere(Some(leader)) => {
-                self.succeeded(from, permit, fx);
-                if self.sends_on(number, from, leader) {
-                    return self.send(number, fx);
+            // An attempt that already timed out was counted as a failure then, so it is not counted again below.
+            CallResult::Elsewhere(Some(leader)) => {
+                self.record_success(from, permit, fx);
+                if self.follow_redirect(number, from, leader) {
+                    return self.start_attempt(number, fx);
                 }
             }
-            Answer::Refused | Answer::Unknown | Answer::Elsewhere(None) if was == State::Waits => {
-                self.failed(from, permit, now, fx);
+            CallResult::Refused | CallResult::Unknown | CallResult::Elsewhere(None)
+                if previous_state == AttemptState::InFlight =>
+            {
+                self.record_failure(from, permit, now, fx);
             }
-            Answer::Refused | Answer::Unknown | Answer::Elsewhere(None) => (),
+            CallResult::Refused | CallResult::Unknown | CallResult::Elsewhere(None) => (),
         }
-        let open = &self.open[&number];
-        let waits = open.sent.iter().any(|sent| sent.state == State::Waits);
-        if waits || open.backs_off {
+        let pending = &self.pending[&number];
+        let has_in_flight = pending
+            .attempts
+            .iter()
+            .any(|sent| sent.state == AttemptState::InFlight);
+        if has_in_flight || pending.is_backing_off {
             return None;
         }
         self.retry(number, fx)
     }
 
-    /// The timer of a call has run out.
-    pub fn on_attempt<P, Q>(&mut self, number: u32, fx: &mut impl Effects<P>) -> Option<EndedOf<S>>
+    /// Handles a call's timer, which signals a timeout, the deadline or the end of a backoff. Returns the call if it
+    /// completes.
+    pub fn on_attempt_timer<P, Q>(
+        &mut self,
+        number: u32,
+        fx: &mut impl Effects<P>,
+    ) -> Option<CompletedCallOf<S>>
     where
         P: Protocol<Needs = Link<Message<S::Request, S::Reply>, Q>, Timer = Timer>,
         Q: Guarantee,
     {
         let now = fx.monotonic();
-        let open = self.open.get_mut(&number)?;
-        let is_late = open.call.until.is_some_and(|until| until <= now);
-        if open.backs_off && !is_late {
-            (open.backs_off, open.sent_on) = (false, 0);
-            return self.send(number, fx);
+        let pending = self.pending.get_mut(&number)?;
+        let deadline_passed = pending
+            .call
+            .deadline
+            .is_some_and(|deadline| deadline <= now);
+        if pending.is_backing_off && !deadline_passed {
+            (pending.is_backing_off, pending.redirects) = (false, 0);
+            return self.start_attempt(number, fx);
         }
-        // A hedge has gone out later, and has time of its own.
+        // Each attempt has a separate timeout, so a hedged request times out later than the original.
         let timeout = self.policy.timeout;
-        let mut silent = Vec::new();
+        let mut timed_out = Vec::new();
         let mut next = None;
-        for sent in open
-            .sent
+        for attempt in pending
+            .attempts
             .iter_mut()
-            .filter(|sent| sent.state == State::Waits)
+            .filter(|attempt| attempt.state == AttemptState::InFlight)
         {
-            let end = sent.at.after(timeout);
-            if is_late || end <= now {
-                sent.state = State::TimedOut;
-                silent.push((sent.to, sent.permit));
+            let end = attempt.sent_at.after(timeout);
+            if deadline_passed || end <= now {
+                attempt.state = AttemptState::TimedOut;
+                timed_out.push((attempt.to, attempt.permit));
             } else {
                 next = Some(next.map_or(end, |next: LocalTime| next.min(end)));
             }
         }
-        for (server, permit) in silent {
-            if self.policy.cancels {
-                let key = self.open[&number].call.key;
+        for (server, permit) in timed_out {
+            if self.policy.cancel_on_timeout {
+                let key = self.pending[&number].call.key;
                 let incarnation = self.incarnation;
                 let call_id = CallId {
                     incarnation,
@@ -303,20 +324,20 @@ impl<S: Service> Caller<S> {
                 fx.send(server, Message::Cancel { call_id, key });
             }
             fx.mark("timed_out");
-            self.failed(server, permit, now, fx);
+            self.record_failure(server, permit, now, fx);
         }
-        if is_late {
+        if deadline_passed {
             fx.mark("deadline_passed");
-            let outcome = self.open[&number].outcome(&self.policy);
-            return self.end(number, outcome, fx);
+            let outcome = self.pending[&number].outcome(&self.policy);
+            return self.complete(number, outcome, fx);
         }
         match next {
             Some(next) => {
-                let left = self.left(number, fx);
-                let wait = next.since(now);
+                let remaining = self.remaining(number, fx);
+                let delay = next.since(now);
                 fx.arm(
                     Timer::Attempt(number),
-                    left.map_or(wait, |left| left.min(wait)),
+                    remaining.map_or(delay, |remaining| remaining.min(delay)),
                 );
                 None
             }
@@ -324,32 +345,38 @@ impl<S: Service> Caller<S> {
         }
     }
 
-    /// It is time to ask another server as well.
-    pub fn on_hedge<P, Q>(&mut self, number: u32, fx: &mut impl Effects<P>)
+    /// Sends a hedged request to a server that this call has not tried yet.
+    pub fn on_hedge_timer<P, Q>(&mut self, number: u32, fx: &mut impl Effects<P>)
     where
         P: Protocol<Needs = Link<Message<S::Request, S::Reply>, Q>, Timer = Timer>,
         Q: Guarantee,
     {
-        let Some(open) = self.open.get(&number) else {
+        let Some(pending) = self.pending.get(&number) else {
             return;
         };
-        let asked = |server: &&NodeId| open.sent.iter().any(|sent| sent.to == **server);
-        let first = open.sent.last().map(|sent| sent.to);
+        let was_tried = |server: &&NodeId| {
+            pending
+                .attempts
+                .iter()
+                .any(|attempt| attempt.to == **server)
+        };
+        let last_tried = pending.attempts.last().map(|attempt| attempt.to);
         let after = self
             .servers
             .iter()
-            .position(|server| Some(*server) == first);
-        let turned = self
+            .position(|server| Some(*server) == last_tried);
+        let candidates = self
             .servers
             .iter()
             .cycle()
             .skip(after.map_or(0, |at| at + 1));
-        let other = turned
+        let other = candidates
             .take(self.servers.len())
-            .find(|server| !asked(server));
-        if let (Some(other), None, false) = (other.copied(), open.call.by, open.backs_off)
+            .find(|server| !was_tried(server));
+        if let (Some(other), None, false) =
+            (other.copied(), pending.call.target, pending.is_backing_off)
             && self.has_budget(fx)
-            && let Some(permit) = self.admits(other, fx)
+            && let Some(permit) = self.acquire_permit(other, fx)
         {
             self.withdraw(fx);
             fx.mark("hedged");
@@ -357,27 +384,31 @@ impl<S: Service> Caller<S> {
         }
     }
 
-    /// Sends an attempt, to whom it is the turn of.
-    fn send<P, Q>(&mut self, number: u32, fx: &mut impl Effects<P>) -> Option<EndedOf<S>>
+    /// Sends an attempt to the server that the load balancer picks.
+    fn start_attempt<P, Q>(
+        &mut self,
+        number: u32,
+        fx: &mut impl Effects<P>,
+    ) -> Option<CompletedCallOf<S>>
     where
         P: Protocol<Needs = Link<Message<S::Request, S::Reply>, Q>, Timer = Timer>,
         Q: Guarantee,
     {
-        let Some((to, permit)) = self.choose(number, fx) else {
+        let Some((to, permit)) = self.pick_server(number, fx) else {
             fx.mark("breaker_refused");
-            let open = &self.open[&number];
-            let outcome = match open.sent.is_empty() {
-                true => Outcome::Failed(Cause::BreakerOpen),
-                false => open.outcome(&self.policy),
+            let pending = &self.pending[&number];
+            let outcome = match pending.attempts.is_empty() {
+                true => CallOutcome::Failed(FailureCause::BreakerOpen),
+                false => pending.outcome(&self.policy),
             };
-            return self.end(number, outcome, fx);
+            return self.complete(number, outcome, fx);
         };
         self.transmit(number, to, permit, fx);
-        let left = self.left(number, fx);
+        let remaining = self.remaining(number, fx);
         let timeout = self.policy.timeout;
         fx.arm(
             Timer::Attempt(number),
-            left.map_or(timeout, |left| left.min(timeout)),
+            remaining.map_or(timeout, |remaining| remaining.min(timeout)),
         );
         None
     }
@@ -392,121 +423,131 @@ impl<S: Service> Caller<S> {
         P: Protocol<Needs = Link<Message<S::Request, S::Reply>, Q>, Timer = Timer>,
         Q: Guarantee,
     {
-        let (left, at) = (self.left(number, fx), fx.monotonic());
-        let says = self.policy.propagates;
-        let done_below = self.open.keys().next().copied().unwrap_or(number);
+        let (remaining, sent_at) = (self.remaining(number, fx), fx.monotonic());
+        let propagates = self.policy.propagate_deadline;
+        let first_incomplete = self.pending.keys().next().copied().unwrap_or(number);
         let incarnation = self.incarnation;
-        let Some(open) = self.open.get_mut(&number) else {
+        let Some(pending) = self.pending.get_mut(&number) else {
             return;
         };
-        open.sent.push(Attempt {
+        pending.attempts.push(Attempt {
             to,
-            at,
+            sent_at,
             permit,
-            state: State::Waits,
+            state: AttemptState::InFlight,
         });
-        let call = &open.call;
+        let call = &pending.call;
         let request = Message::Request {
             call_id: CallId {
                 incarnation,
                 number,
             },
-            attempt: u32::try_from(open.sent.len()).unwrap_or(u32::MAX),
+            attempt: u32::try_from(pending.attempts.len()).unwrap_or(u32::MAX),
             key: call.key,
-            done_below: call.done_below.unwrap_or(done_below),
-            left: left.filter(|_| says),
+            first_incomplete: call.first_incomplete.unwrap_or(first_incomplete),
+            remaining: remaining.filter(|_| propagates),
             request: call.request.clone(),
         };
         fx.send(to, request);
     }
 
-    /// How long a call may still take.
-    fn left<P: Protocol>(&self, number: u32, fx: &mut impl Effects<P>) -> Option<Span> {
-        let until = self.open.get(&number)?.call.until?;
-        Some(until.since(fx.monotonic()))
+    /// Returns the time remaining until a call's deadline.
+    fn remaining<P: Protocol>(&self, number: u32, fx: &mut impl Effects<P>) -> Option<SimDuration> {
+        let deadline = self.pending.get(&number)?.call.deadline?;
+        Some(deadline.since(fx.monotonic()))
     }
 
-    /// No attempt is under way: tries again after a while, or gives up.
-    fn retry<P, Q>(&mut self, number: u32, fx: &mut impl Effects<P>) -> Option<EndedOf<S>>
+    /// Schedules a retry, or completes the call if its retries or the retry budget are exhausted. Requires that no
+    /// attempt is in flight.
+    fn retry<P, Q>(&mut self, number: u32, fx: &mut impl Effects<P>) -> Option<CompletedCallOf<S>>
     where
         P: Protocol<Needs = Link<Message<S::Request, S::Reply>, Q>, Timer = Timer>,
         Q: Guarantee,
     {
-        let open = self.open.get(&number)?;
-        if open.retries >= self.policy.retries || !self.withdraw(fx) {
-            let outcome = self.open[&number].outcome(&self.policy);
-            return self.end(number, outcome, fx);
+        let pending = self.pending.get(&number)?;
+        if pending.retries >= self.policy.max_retries || !self.withdraw(fx) {
+            let outcome = self.pending[&number].outcome(&self.policy);
+            return self.complete(number, outcome, fx);
         }
-        let (retries, waited) = (self.open[&number].retries, self.open[&number].waited);
-        let wait = self.policy.backoff.draw(retries, waited, fx);
-        let left = self.left(number, fx);
-        let open = self.open.get_mut(&number)?;
-        open.retries += 1;
-        open.waited = Some(wait);
-        if wait == Span::ZERO && left != Some(Span::ZERO) {
-            return self.send(number, fx);
+        let (retries, last_backoff) = (
+            self.pending[&number].retries,
+            self.pending[&number].last_backoff,
+        );
+        let delay = self.policy.backoff.sample(retries, last_backoff, fx);
+        let remaining = self.remaining(number, fx);
+        let pending = self.pending.get_mut(&number)?;
+        pending.retries += 1;
+        pending.last_backoff = Some(delay);
+        if delay == SimDuration::ZERO && remaining != Some(SimDuration::ZERO) {
+            return self.start_attempt(number, fx);
         }
-        open.backs_off = true;
+        pending.is_backing_off = true;
         fx.arm(
             Timer::Attempt(number),
-            left.map_or(wait, |left| left.min(wait)),
+            remaining.map_or(delay, |remaining| remaining.min(delay)),
         );
         None
     }
 
-    /// A call has ended: whoever still works on it may stop.
-    fn end<P, Q>(
+    /// Completes a call. If the hedging policy uses tied requests, cancels the unanswered attempts.
+    fn complete<P, Q>(
         &mut self,
         number: u32,
-        outcome: Outcome<S::Reply>,
+        outcome: CallOutcome<S::Reply>,
         fx: &mut impl Effects<P>,
-    ) -> Option<EndedOf<S>>
+    ) -> Option<CompletedCallOf<S>>
     where
         P: Protocol<Needs = Link<Message<S::Request, S::Reply>, Q>, Timer = Timer>,
         Q: Guarantee,
     {
-        let open = self.open.remove(&number)?;
+        let pending = self.pending.remove(&number)?;
         fx.disarm(Timer::Attempt(number));
         let Some(hedge) = self.policy.hedge else {
-            return Some(open.ended(number, outcome));
+            return Some(pending.into_completed(number, outcome));
         };
         fx.disarm(Timer::Hedge(number));
         let (now, incarnation) = (fx.monotonic(), self.incarnation);
-        for sent in &open.sent {
-            if sent.state == State::Waits {
-                // A hedge has overtaken it: to the breaker it is one that failed.
-                self.failed(sent.to, sent.permit, now, fx);
+        for attempt in &pending.attempts {
+            if attempt.state == AttemptState::InFlight {
+                // This attempt lost the race against another one, which the breaker counts as a failure.
+                self.record_failure(attempt.to, attempt.permit, now, fx);
             }
-            if hedge.cancels && matches!(sent.state, State::Waits | State::TimedOut) {
-                let key = open.call.key;
+            if hedge.cancel_slower
+                && matches!(
+                    attempt.state,
+                    AttemptState::InFlight | AttemptState::TimedOut
+                )
+            {
+                let key = pending.call.key;
                 let call_id = CallId {
                     incarnation,
                     number,
                 };
-                fx.send(sent.to, Message::Cancel { call_id, key });
+                fx.send(attempt.to, Message::Cancel { call_id, key });
             }
         }
-        Some(open.ended(number, outcome))
+        Some(pending.into_completed(number, outcome))
     }
 }
 
-impl<Q> OpenCall<Q> {
+impl<Q> PendingCall<Q> {
     /// Returns the outcome of a call that ends without a reply.
-    fn outcome<R>(&self, policy: &Policy) -> Outcome<R> {
-        let is_rejected = |sent: &Attempt| sent.state == State::Refused && !policy.links_duplicate;
-        match self.sent.iter().all(is_rejected) {
-            true => Outcome::Refused,
-            false => Outcome::Unknown,
+    fn outcome<R>(&self, policy: &CallPolicy) -> CallOutcome<R> {
+        let is_rejected =
+            |attempt: &Attempt| attempt.state == AttemptState::Rejected && !policy.links_duplicate;
+        match self.attempts.iter().all(is_rejected) {
+            true => CallOutcome::Refused,
+            false => CallOutcome::Unknown,
         }
     }
 
-    fn ended<R>(self, number: u32, outcome: Outcome<R>) -> Ended<Q, R> {
-        Ended {
+    fn into_completed<R>(self, number: u32, outcome: CallOutcome<R>) -> CompletedCall<Q, R> {
+        CompletedCall {
             number,
             key: self.call.key,
             request: self.call.request,
             outcome,
-            attempts: u32::try_from(self.sent.len()).unwrap_or(u32::MAX),
+            attempts: u32::try_from(self.attempts.len()).unwrap_or(u32::MAX),
         }
     }
 }

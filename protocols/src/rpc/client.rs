@@ -1,88 +1,98 @@
-//! A client: calls, tries again, and says honestly how it ended.
+//! An RPC client, which makes calls, retries them and reports their outcomes.
 //!
-//! Source: Birrell and Nelson 1984; CDK §5.3; the parts of the [policy](super::Policy) name their own. Needs fair-loss links (it
-//! sends again by itself), offers [`Calling`]. Cost without failures: 2 messages a call, two message delays. Model: crash-recovery;
-//! a client that recovers has forgotten its calls and begins a new row of names.
-//! Where it fails: a call that was not answered in time is `Unknown`, never `Failed`: it may have been carried out, or may yet be. Without
-//! keys at the server every attempt that arrives is carried out.
+//! Source: Birrell and Nelson 1984; CDK §5.3. The [policy](super::CallPolicy) module lists further sources. The client
+//! requires only fair-loss links, because it retransmits requests itself, and provides [`ClientPort`].
+//!
+//! Cost without failures: 2 messages and two message delays per call.
+//!
+//! Fault model: crash-recovery. After a restart, the client has lost its pending calls and uses new idempotency keys.
+//!
+//! Limitations: the outcome of a call that times out is `Unknown`, never `Failed`, because the server may have executed
+//! it or may still do so. A server that does not deduplicate by idempotency key executes every attempt that it
+//! receives.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::marker::PhantomData;
 
-use abstractions::rpc::{Call, Calling, Follow, Key, Outcome, Progress, Service};
+use abstractions::rpc::{
+    Call, CallEvent, CallOutcome, ClientPort, FollowUp, IdempotencyKey, Service,
+};
 use sim_core::kernel::prelude::*;
 
-use super::caller::{Caller, Ended, NewCall};
+use super::caller::{Caller, CompletedCall, NewCall};
 use super::message::{Message, Timer};
-use super::policy::Policy;
+use super::policy::CallPolicy;
 
-/// A process that calls servers of `S` over links `Q`.
+/// A client of the service `S`, over links with the guarantee `Q`.
 ///
-/// It marks `timed_out` for an attempt, `retry_succeeded`, `deadline_passed`, `hedged`, `retry_budget_empty`,
-/// `too_many_calls`, `breaker_opened`, `breaker_refused` and `breaker_closed`, `conflict` when a call has to be followed by the same
-/// again, and `rpc_message_refused` for what is not for it.
+/// Marks:
+/// * `timed_out` (once per attempt), `retry_succeeded`, `deadline_passed`, `hedged`, `retry_budget_empty` and
+///   `too_many_calls`.
+/// * `breaker_opened`, `breaker_refused` and `breaker_closed`.
+/// * `conflict`: an operation conflicted with another client's and must start over.
+/// * `rpc_message_refused`: the client received an unexpected message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Client<S: Service, Q> {
     caller: Caller<S>,
-    /// What open calls are part of.
-    plans: BTreeMap<u32, Plan<S::Request>>,
-    /// What backs off, after others were faster.
-    resting: BTreeMap<u32, Plan<S::Request>>,
-    rests: u32,
+    /// The operation that each pending call belongs to, by call number.
+    operations: BTreeMap<u32, PendingOperation<S::Request>>,
+    /// Operations that are backing off after a conflict, by timer ID.
+    backing_off: BTreeMap<u32, PendingOperation<S::Request>>,
+    last_backoff_id: u32,
     link: PhantomData<fn() -> Q>,
 }
 
-/// What was asked of the client, which may take several calls.
+/// An operation requested by the application. It may take several calls, such as a read followed by a compare-and-set.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Plan<R> {
-    first: R,
-    /// How often others were faster.
+struct PendingOperation<R> {
+    first_request: R,
+    /// Number of conflicts so far.
     conflicts: u32,
-    waited: Option<Span>,
-    until: Option<LocalTime>,
+    last_backoff: Option<SimDuration>,
+    deadline: Option<LocalTime>,
 }
 
 impl<S: Service, Q> Client<S, Q> {
-    /// A client of these servers.
+    /// Creates a client of the given servers.
     ///
     /// # Panics
-    /// If there are none.
+    /// Panics if `servers` is empty.
     #[must_use]
-    pub fn new(policy: Policy, servers: Vec<NodeId>) -> Self {
+    pub fn new(policy: CallPolicy, servers: Vec<NodeId>) -> Self {
         Client {
             caller: Caller::new(policy, servers),
-            plans: BTreeMap::new(),
-            resting: BTreeMap::new(),
-            rests: 0,
+            operations: BTreeMap::new(),
+            backing_off: BTreeMap::new(),
+            last_backoff_id: 0,
             link: PhantomData,
         }
     }
 
-    /// How many calls are open, or back off.
+    /// Returns the number of operations that are in flight or backing off.
     #[must_use]
-    pub fn under_way(&self) -> usize {
-        self.caller.under_way() + self.resting.len()
+    pub fn in_flight(&self) -> usize {
+        self.caller.in_flight() + self.backing_off.len()
     }
 }
 
 impl<S: Service, Q: AtLeast<FairLoss>> Protocol for Client<S, Q> {
-    type Offers = Calling<S>;
+    type Offers = ClientPort<S>;
     type Needs = Link<Message<S::Request, S::Reply>, Q>;
     type Timer = Timer;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
-        let ended = match event {
+        let completed = match event {
             Event::Boot(boot) => return self.caller.boot(boot.incarnation),
             Event::Request(Call(request)) => {
-                let plan = Plan {
-                    first: request.clone(),
+                let operation = PendingOperation {
+                    first_request: request.clone(),
                     conflicts: 0,
-                    waited: None,
-                    until: self.caller.until(None, fx),
+                    last_backoff: None,
+                    deadline: self.caller.effective_deadline(None, fx),
                 };
-                return self.begin(request, plan, fx);
+                return self.start_call(request, operation, fx);
             }
             Event::Indication(Arrival {
                 from,
@@ -90,91 +100,107 @@ impl<S: Service, Q: AtLeast<FairLoss>> Protocol for Client<S, Q> {
                     Message::Reply {
                         call_id,
                         attempt,
-                        answer,
+                        result,
                         ..
                     },
-            }) => self.caller.on_reply(from, (call_id, attempt, answer), fx),
+            }) => self.caller.on_reply(from, (call_id, attempt, result), fx),
             Event::Indication(_) => return fx.mark("rpc_message_refused"),
-            Event::Timer(Timer::Attempt(number)) => self.caller.on_attempt(number, fx),
-            Event::Timer(Timer::Hedge(number)) => return self.caller.on_hedge(number, fx),
-            Event::Timer(Timer::Again(rest)) => {
-                if let Some(plan) = self.resting.remove(&rest) {
-                    self.begin(plan.first.clone(), plan, fx);
+            Event::Timer(Timer::Attempt(number)) => self.caller.on_attempt_timer(number, fx),
+            Event::Timer(Timer::Hedge(number)) => return self.caller.on_hedge_timer(number, fx),
+            Event::Timer(Timer::Again(backoff_id)) => {
+                if let Some(operation) = self.backing_off.remove(&backoff_id) {
+                    self.start_call(operation.first_request.clone(), operation, fx);
                 }
                 return;
             }
             Event::Timer(Timer::Core(_) | Timer::Io(_)) => return,
         };
-        if let Some(ended) = ended {
-            self.on_end(ended, fx);
+        if let Some(completed) = completed {
+            self.on_call_completed(completed, fx);
         }
     }
 }
 
 impl<S: Service, Q: AtLeast<FairLoss>> Client<S, Q> {
-    fn begin(&mut self, request: S::Request, plan: Plan<S::Request>, fx: &mut impl Effects<Self>) {
-        let number = self.caller.next();
-        let key = Key {
+    fn start_call(
+        &mut self,
+        request: S::Request,
+        operation: PendingOperation<S::Request>,
+        fx: &mut impl Effects<Self>,
+    ) {
+        let seq = self.caller.next_call_number();
+        let key = IdempotencyKey {
             client: fx.me(),
             incarnation: self.caller.incarnation(),
-            number,
+            seq,
             part: 0,
         };
-        let until = plan.until;
+        let until = operation.deadline;
         let deadline = until.map(|until| until.since(fx.monotonic()));
-        fx.indicate(Progress::Begun {
+        fx.indicate(CallEvent::Begun {
             key,
             request: request.clone(),
             deadline,
         });
-        self.plans.insert(number, plan);
+        self.operations.insert(seq, operation);
         let call = NewCall {
             key,
             request,
-            by: None,
-            until,
-            done_below: None,
+            target: None,
+            deadline: until,
+            first_incomplete: None,
         };
-        if let Some(ended) = self.caller.call(call, fx) {
-            self.on_end(ended, fx);
+        if let Some(completed) = self.caller.call(call, fx) {
+            self.on_call_completed(completed, fx);
         }
     }
 
-    fn on_end(&mut self, ended: Ended<S::Request, S::Reply>, fx: &mut impl Effects<Self>) {
-        let Ended {
+    fn on_call_completed(
+        &mut self,
+        completed: CompletedCall<S::Request, S::Reply>,
+        fx: &mut impl Effects<Self>,
+    ) {
+        let CompletedCall {
             number,
             key,
             request,
             outcome,
             attempts,
-        } = ended;
-        let plan = self.plans.remove(&number);
-        let next = match (&outcome, &plan) {
-            (Outcome::Success(reply), Some(plan)) => S::follow(&plan.first, &request, reply),
-            _ => Follow::Done,
+        } = completed;
+        let operation = self.operations.remove(&number);
+        let next = match (&outcome, &operation) {
+            (CallOutcome::Success(reply), Some(operation)) => {
+                S::follow_up(&operation.first_request, &request, reply)
+            }
+            _ => FollowUp::Done,
         };
-        fx.indicate(Progress::Ended {
+        fx.indicate(CallEvent::Ended {
             key,
             outcome,
             attempts,
         });
-        match (next, plan) {
-            (Follow::Then(request), Some(plan)) => self.begin(request, plan, fx),
-            (Follow::Again(request), Some(plan)) => self.rest(request, plan, fx),
+        match (next, operation) {
+            (FollowUp::Next(request), Some(operation)) => self.start_call(request, operation, fx),
+            (FollowUp::Retry(request), Some(operation)) => self.back_off(request, operation, fx),
             _ => (),
         }
     }
 
-    /// Somebody was faster: the same again, after backing off.
-    fn rest(&mut self, first: S::Request, mut plan: Plan<S::Request>, fx: &mut impl Effects<Self>) {
+    /// Backs off after a conflict and then restarts the operation with `first_request`.
+    fn back_off(
+        &mut self,
+        first_request: S::Request,
+        mut operation: PendingOperation<S::Request>,
+        fx: &mut impl Effects<Self>,
+    ) {
         fx.mark("conflict");
         let backoff = self.caller.policy().backoff;
-        let wait = backoff.draw(plan.conflicts, plan.waited, fx);
-        plan.conflicts += 1;
-        plan.waited = Some(wait);
-        plan.first = first;
-        self.rests += 1;
-        self.resting.insert(self.rests, plan);
-        fx.arm(Timer::Again(self.rests), wait);
+        let delay = backoff.sample(operation.conflicts, operation.last_backoff, fx);
+        operation.conflicts += 1;
+        operation.last_backoff = Some(delay);
+        operation.first_request = first_request;
+        self.last_backoff_id += 1;
+        self.backing_off.insert(self.last_backoff_id, operation);
+        fx.arm(Timer::Again(self.last_backoff_id), delay);
     }
 }

@@ -1,104 +1,109 @@
-//! The messages between callers and servers.
+//! RPC messages and timers.
 
 use core::fmt;
 
-use abstractions::rpc::Key;
+use abstractions::rpc::IdempotencyKey;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-/// The id of a call between one caller and the server that it asks, the same in all attempts. A caller needs it to find the call
-/// that a reply belongs to.
+/// The ID of a call between one caller and its servers. All attempts of a call share the ID, and the caller uses it to
+/// match replies to calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct CallId {
-    /// The life of the caller: it counts anew after a crash.
+    /// The caller's incarnation. Sequence numbers start over after a restart.
     pub incarnation: u32,
-    /// The number of the call in this life, from 1.
+    /// Sequence number of the call within the incarnation, starting at 1.
     pub number: u32,
 }
 
-/// What a server answers.
+/// The result that a server returns for one attempt.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Answer<R> {
-    /// It was carried out, now or before.
+pub enum CallResult<R> {
+    /// The server executed the call, either for this attempt or for an earlier one.
     Done(R),
-    /// This copy of the attempt will not be carried out: there is too much to do.
+    /// The server is overloaded and did not execute this copy of the request.
     Refused,
-    /// It may have been carried out: whatever was known of it is forgotten.
+    /// The outcome is unknown, because the server has discarded any completion record of the call.
     Expired,
-    /// It may have been carried out: another server did not answer.
+    /// The outcome is unknown, because a backend did not reply or the replica lost leadership.
     Unknown,
-    /// It was not carried out here: another replica leads, this one if it is known.
+    /// This replica is not the leader and did not execute the request. Contains the leader, if known.
     Elsewhere(Option<NodeId>),
 }
 
-impl<R: fmt::Display> fmt::Display for Answer<R> {
+impl<R: fmt::Display> fmt::Display for CallResult<R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Answer::Done(reply) => reply.fmt(f),
-            Answer::Refused => f.write_str("refused"),
-            Answer::Expired => f.write_str("expired"),
-            Answer::Unknown => f.write_str("unknown"),
-            Answer::Elsewhere(Some(leader)) => write!(f, "ask {leader}"),
-            Answer::Elsewhere(None) => f.write_str("no leader"),
+            CallResult::Done(reply) => reply.fmt(f),
+            CallResult::Refused => f.write_str("refused"),
+            CallResult::Expired => f.write_str("expired"),
+            CallResult::Unknown => f.write_str("unknown"),
+            CallResult::Elsewhere(Some(leader)) => write!(f, "ask {leader}"),
+            CallResult::Elsewhere(None) => f.write_str("no leader"),
         }
     }
 }
 
-/// Who waits for an answer, and to what.
+/// An attempt that is waiting for a reply from the server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Waiting {
+pub(super) struct Waiter {
     pub(super) caller: NodeId,
     pub(super) call_id: CallId,
     pub(super) attempt: u32,
 }
 
-impl Waiting {
-    /// The answer that it waits for.
-    pub(super) const fn reply<Q, R>(&self, key: Key, answer: Answer<R>) -> Message<Q, R> {
+impl Waiter {
+    /// Builds the reply to this attempt.
+    pub(super) const fn reply<Q, R>(
+        &self,
+        key: IdempotencyKey,
+        result: CallResult<R>,
+    ) -> Message<Q, R> {
         Message::Reply {
             call_id: self.call_id,
             attempt: self.attempt,
             key,
-            answer,
+            result,
         }
     }
 }
 
-/// What travels between callers and servers.
+/// A message between a caller and a server.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message<Q, R> {
-    /// To a server: carry this out.
+    /// Caller to server: a request to execute an operation.
     Request {
-        /// The call, as the reply names it.
+        /// Call ID, echoed in the reply.
         call_id: CallId,
-        /// Which attempt this is, from 1.
+        /// Attempt number, starting at 1.
         attempt: u32,
-        /// The idempotency key of the operation.
-        key: Key,
-        /// The client needs nothing any more of its calls with smaller numbers (RIFL's watermark).
-        done_below: u32,
-        /// How long the caller still waits; `None`: it does not say.
-        left: Option<Span>,
-        /// What to carry out.
+        /// Idempotency key of the operation.
+        key: IdempotencyKey,
+        /// The client's watermark (RIFL's `firstIncomplete`). The client no longer needs the replies to calls with
+        /// lower sequence numbers.
+        first_incomplete: u32,
+        /// Time remaining until the caller's deadline, or `None` if the caller propagates no deadline.
+        remaining: Option<SimDuration>,
+        /// Operation to execute.
         request: Q,
     },
-    /// To a caller: what became of it.
+    /// Server to caller: the reply to one attempt.
     Reply {
-        /// Of which call.
+        /// Call ID of the request.
         call_id: CallId,
-        /// Of which attempt.
+        /// Attempt number of the request.
         attempt: u32,
-        /// Whose operation it was.
-        key: Key,
-        /// What became of it.
-        answer: Answer<R>,
+        /// Idempotency key of the operation.
+        key: IdempotencyKey,
+        /// Result of the attempt.
+        result: CallResult<R>,
     },
-    /// To a server: the caller has its answer, do not begin.
+    /// Caller to server: cancels a request that the server has not started to execute.
     Cancel {
-        /// Of which call.
+        /// ID of the call to cancel.
         call_id: CallId,
-        /// Whose operation it is.
-        key: Key,
+        /// Idempotency key of the operation.
+        key: IdempotencyKey,
     },
 }
 
@@ -117,24 +122,24 @@ impl<Q: fmt::Display, R: fmt::Display> fmt::Display for Message<Q, R> {
                 }
                 f.write_str("}")
             }
-            Message::Reply { key, answer, .. } => write!(f, "Reply{{{key} {answer}}}"),
+            Message::Reply { key, result, .. } => write!(f, "Reply{{{key} {result}}}"),
             Message::Cancel { key, .. } => write!(f, "Cancel{{{key}}}"),
         }
     }
 }
 
-/// The timers of callers and servers.
+/// A timer of a caller or a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Timer {
-    /// A caller: the attempt at this call has taken too long, or it has backed off long enough.
+    /// Caller: an attempt of this call timed out, the call's deadline passed, or its backoff ended.
     Attempt(u32),
-    /// A caller: another server is to be asked about this call.
+    /// Caller: the hedging delay of this call elapsed.
     Hedge(u32),
-    /// A client: what follows from a call has backed off long enough.
+    /// Client: the backoff after a conflict ended.
     Again(u32),
-    /// A server: this job has had its time on a core.
+    /// Server: this job finished its CPU time.
     Core(u32),
-    /// A server: what this job waited for is there.
+    /// Server: this job's I/O completed.
     Io(u32),
 }
 
@@ -143,7 +148,7 @@ impl fmt::Display for Timer {
         match self {
             Timer::Attempt(call) => write!(f, "call {call}"),
             Timer::Hedge(call) => write!(f, "hedge of call {call}"),
-            Timer::Again(rest) => write!(f, "again {rest}"),
+            Timer::Again(backoff_id) => write!(f, "again {backoff_id}"),
             Timer::Core(job) => write!(f, "core, job {job}"),
             Timer::Io(job) => write!(f, "io, job {job}"),
         }

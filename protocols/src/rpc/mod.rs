@@ -1,20 +1,21 @@
-//! Remote procedure calls: what one process asks of another, under loss, delay and crashes.
+//! Remote procedure calls (RPC) under message loss, delays and crashes.
 //!
-//! Source: Birrell and Nelson 1984; Coulouris, Dollimore, Kindberg, Blair (CDK) §5.3 for the semantics; Lee et al. 2015 (RIFL)
-//! for names of calls and what a server remembers.
+//! Source: Birrell and Nelson 1984; Coulouris, Dollimore, Kindberg and Blair (CDK) §5.3 for call semantics; Lee et al.
+//! 2015 (RIFL) for idempotency keys and completion records.
 //!
-//! A client cannot tell a lost request from a lost reply, so it has to try again, and so an operation has to be carried out
-//! once however often it arrives:
+//! A client cannot distinguish a lost request from a lost reply, so it must retry. The server must therefore
+//! deduplicate requests to execute each operation only once. The possible call semantics are:
 //!
 //! ```text
-//! maybe                no retries, no keys
-//! at-least-once        retries, no keys: carried out once for every request that arrives
-//! at-most-once         retries, keys, a volatile table: once, unless the server crashes
-//! exactly-once effect  retries, keys, a table on the disk, written in one write with the change of state
+//! maybe                no retries, no deduplication
+//! at-least-once        retries, no deduplication: every request that arrives is executed
+//! at-most-once         retries, completion records in memory: executed once unless the server crashes
+//! exactly-once effect  retries, completion records persisted atomically with the state change
 //! ```
 //!
-//! All this is between a client and *one* [`Server`]: tables are not shared, so what is asked of another server, by a hedge or by
-//! turns, is another execution. Several [`Replica`]s are one server: they share state and table by a replicated log.
+//! These guarantees hold between a client and a *single* [`Server`]. Servers do not share completion records, so a
+//! request that hedging or load balancing sends to a second server is executed again. A group of [`ReplicatedServer`]s
+//! acts as a single server, because it replicates both the state and the completion records through a log.
 
 mod backoff;
 mod breaker;
@@ -32,12 +33,14 @@ mod worker_pool;
 
 pub use abstractions::rpc::*;
 pub use backoff::{Backoff, Jitter};
-pub use breaker::{Breaker, Permit};
-pub use budget::Budget;
+pub use breaker::{CircuitBreaker, Permit};
+pub use budget::RetryBudget;
 pub use client::Client;
-pub use message::{Answer, CallId, Message, Timer};
-pub use policy::{Balance, BreakerSettings, BudgetSettings, Hedge, Policy};
-pub use replica::Replica;
+pub use message::{CallId, CallResult, Message, Timer};
+pub use policy::{
+    CallPolicy, CircuitBreakerSettings, HedgingPolicy, LoadBalancing, RetryBudgetSettings,
+};
+pub use replica::ReplicatedServer;
 pub use server::{Backends, FanOut, Server, Storage};
-pub use server_state::{Commit, Horizon, LateRetry, Retention, ServerState};
+pub use server_state::{CommitRecord, DedupRetention, ExpiryCutoff, LateRetry, ServerState};
 pub use worker_pool::Capacity;

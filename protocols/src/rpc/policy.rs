@@ -1,104 +1,106 @@
-//! What a caller does when no answer comes, as data.
+//! Call policies: timeouts, deadlines, retries, circuit breakers, hedging and load balancing.
 //!
 //! Sources: Birrell and Nelson 1984 for retransmission; Brooker 2015 ("Exponential backoff and jitter") for jitter; Nygard, *Release
 //! It!* for circuit breakers and bulkheads; Beyer et al., *Site Reliability Engineering* (ch. 22) and Finagle for retry budgets;
 //! Dean and Barroso 2013 ("The tail at scale") for hedged and tied requests.
 
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 use super::backoff::Backoff;
 
-/// What a caller does. All parts but the timeout may be left out.
+/// The configuration of a caller. Every mechanism except the timeout is optional.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Policy {
-    /// How long an attempt may stay without an answer.
-    pub timeout: Span,
-    /// How long a whole call may take, on the monotonic clock of the caller.
-    pub deadline: Option<Span>,
-    /// Whether what is left of a deadline goes along with the call; if not, every process on the way begins anew.
-    pub propagates: bool,
-    /// How often a call is tried again; 0: *maybe* semantics.
-    pub retries: u32,
-    /// How long it waits before it tries again.
+pub struct CallPolicy {
+    /// Timeout per attempt.
+    pub timeout: SimDuration,
+    /// Time limit for a call, including all its attempts, on the caller's monotonic clock.
+    pub deadline: Option<SimDuration>,
+    /// Whether to propagate the remaining deadline to the server. Otherwise each hop starts a new deadline.
+    pub propagate_deadline: bool,
+    /// Maximum number of retries per call. Zero gives *maybe* semantics.
+    pub max_retries: u32,
+    /// Backoff between retries.
     pub backoff: Backoff,
-    /// How many retries there may be for so many calls.
-    pub budget: Option<BudgetSettings>,
-    /// When it stops asking a server that does not answer.
-    pub breaker: Option<BreakerSettings>,
-    /// After how long without an answer another server is asked as well.
-    pub hedge: Option<Hedge>,
-    /// How many calls may be under way at once; one more fails (bulkhead).
-    pub in_flight: Option<u32>,
-    /// Which of several servers is asked.
-    pub balance: Balance,
-    /// An attempt that was not answered in time is cancelled, as HTTP and gRPC clients do: its answer counts for nothing.
-    pub cancels: bool,
+    /// Retry budget, which limits the ratio of retries to calls.
+    pub budget: Option<RetryBudgetSettings>,
+    /// Circuit breaker settings. Each server gets a separate breaker.
+    pub breaker: Option<CircuitBreakerSettings>,
+    /// Hedging policy, which sends a slow call to a second server.
+    pub hedge: Option<HedgingPolicy>,
+    /// Maximum number of concurrent calls (a bulkhead). Additional calls fail immediately.
+    pub max_in_flight: Option<u32>,
+    /// Strategy for picking a server.
+    pub load_balancing: LoadBalancing,
+    /// Whether to cancel an attempt that times out and ignore its late reply, as HTTP and gRPC clients do.
+    pub cancel_on_timeout: bool,
     /// Whether the links can deliver a request twice. A rejection then proves nothing, because the other copy may be executed.
     pub links_duplicate: bool,
 }
 
-/// Tokens for retries: a call brings in a part of one, a retry or a hedge takes one out.
+/// The settings of a retry budget. Each call deposits a fraction of a token, and each retry or hedged request withdraws
+/// one token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct BudgetSettings {
-    /// Thousandths of a token a call brings in: 100 are a retry for every ten calls.
-    pub permille: u32,
-    /// How many tokens there are at first, and at most.
+pub struct RetryBudgetSettings {
+    /// Deposit per call, in thousandths of a token. For example, 100 allows one retry per ten calls.
+    pub deposit_permille: u32,
+    /// Initial and maximum number of tokens.
     pub burst: u32,
 }
 
-/// When a circuit breaker opens and closes.
+/// The thresholds of a circuit breaker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct BreakerSettings {
-    /// So many attempts that fail …
-    pub failures: u32,
-    /// … within so long open it.
-    pub within: Span,
-    /// How long it stays open before it lets a probe through.
-    pub reset: Span,
-    /// How many probes must succeed, one after the other, to close it.
-    pub probes: u32,
+pub struct CircuitBreakerSettings {
+    /// Number of failed attempts within `window` that opens the breaker.
+    pub failure_threshold: u32,
+    /// Length of the sliding window in which failures are counted.
+    pub window: SimDuration,
+    /// Time that the breaker stays open before it admits a probe.
+    pub reset_timeout: SimDuration,
+    /// Number of consecutive successful probes that closes the breaker.
+    pub success_threshold: u32,
 }
 
-/// Another server is asked as well.
+/// The settings for hedged requests, which send a slow call to a second server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Hedge {
-    /// After so long without an answer: about the 95th percentile is usual.
-    pub after: Span,
-    /// Whether the slower one is told to stop (tied requests).
-    pub cancels: bool,
+pub struct HedgingPolicy {
+    /// Time to wait for a reply before hedging. A typical choice is the 95th percentile of the latency.
+    pub delay: SimDuration,
+    /// Whether to cancel the slower request when the call completes (tied requests).
+    pub cancel_slower: bool,
 }
 
-/// Which of several servers is asked.
+/// A strategy for picking the server of each attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Balance {
-    /// The first; the others only by hedges.
-    First,
-    /// One after the other, attempt by attempt.
+pub enum LoadBalancing {
+    /// Always the first server. The others receive only hedged requests.
+    PickFirst,
+    /// The next server in round-robin order.
     RoundRobin,
-    /// Any, attempt by attempt.
+    /// A random server.
     Random,
-    /// Of so many that are drawn, the one with the fewest attempts of this caller under way (Mitzenmacher 2001). From 1.
-    Least(u32),
-    /// Of the replicas of one state the one that leads, as far as is known; the next one, if an attempt fails.
+    /// The server with the fewest attempts in flight from this caller, out of a random sample of the given size (power
+    /// of d choices, Mitzenmacher 2001). The sample size is at least 1.
+    LeastRequest(u32),
+    /// The presumed leader of a group of replicas. After a failed attempt, the caller tries the next replica.
     Leader,
 }
 
-impl Policy {
-    /// Retries so many times after this timeout, backing off from 10 ms to 1 s with full jitter, and nothing else.
+impl CallPolicy {
+    /// Creates a policy with only a timeout and retries. The backoff grows from 10 ms to 1 s, with full jitter.
     #[must_use]
-    pub const fn retrying(timeout: Span, retries: u32) -> Policy {
-        Policy {
+    pub const fn retrying(timeout: SimDuration, max_retries: u32) -> CallPolicy {
+        CallPolicy {
             timeout,
             deadline: None,
-            propagates: true,
-            retries,
-            backoff: Backoff::exponential(Span::from_millis(10), Span::from_secs(1)),
+            propagate_deadline: true,
+            max_retries,
+            backoff: Backoff::exponential(SimDuration::from_millis(10), SimDuration::from_secs(1)),
             budget: None,
             breaker: None,
             hedge: None,
-            in_flight: None,
-            balance: Balance::First,
-            cancels: false,
+            max_in_flight: None,
+            load_balancing: LoadBalancing::PickFirst,
+            cancel_on_timeout: false,
             links_duplicate: false,
         }
     }

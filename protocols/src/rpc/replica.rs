@@ -1,80 +1,88 @@
-//! A replicated server: several processes that are one server to their clients, for as long as a majority of them is up.
+//! A replicated server. Clients see the replicas as a single server, which is available while a majority of them is up.
 //!
-//! Source: Schneider 1990 (state machine approach); Ongaro's thesis 2014, §6; Lee et al. 2015 (RIFL) for exactly-once. Needs a
-//! [replicated log](crate::replicated_log) beside fair-loss links, offers [`Serving`]. Cost: 2 messages a call beside those of the log.
-//! Model: that of the log; a replica keeps nothing itself, and gets all from the log when it recovers.
+//! Source: Schneider 1990 (state machine approach); Ongaro's thesis 2014, §6; Lee et al. 2015 (RIFL) for exactly-once
+//! semantics. Requires a [replicated log](crate::replicated_log) and fair-loss links, and provides [`ServerPort`].
 //!
-//! The leader appends what changes the state to the log. Every replica applies it, state and completion record together, so that
-//! whoever leads next knows a retry; if a call is in the log twice, the second one has no effect. Reads have no entry: the leader
-//! asks the log when it may answer. A replica that does not lead says who does.
+//! Cost: 2 messages per call, plus the messages of the log.
 //!
-//! Of an effect the leader speaks, when it applies it. The next leader may have to say it again.
+//! Fault model: the same as the log's. A replica persists nothing itself and rebuilds its state from the log after a
+//! restart.
+//!
+//! The leader appends each write to the log. Every replica applies the write and stores its completion record in the
+//! same step, so a later leader recognizes retries. If a call appears in the log twice, the second entry has no effect.
+//! Reads are not logged: the leader waits until the log confirms that a read is safe. Followers redirect clients to the
+//! leader.
+//!
+//! The leader reports each effect when it applies it. After a leader change, the new leader may report the same effect
+//! again.
 
 use alloc::collections::BTreeMap;
 use core::marker::PhantomData;
 
-use abstractions::rpc::{EffectNumber, Executed, Key, Service, Serving};
+use abstractions::rpc::{EffectNumber, Executed, IdempotencyKey, ServerPort, Service};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::wire;
 
-use super::message::{Answer, Message, Waiting};
-use super::server_state::{CallStatus, Commit, Horizon, LateRetry, Retention, ServerState};
-use crate::replicated_log::{Demand, Notice, ReplicatedLog};
+use super::message::{CallResult, Message, Waiter};
+use super::server_state::{
+    CallStatus, CommitRecord, DedupRetention, ExpiryCutoff, LateRetry, ServerState,
+};
+use crate::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
 
-/// A replica of a server of `S`, over links `Q`.
+/// One replica of a server for the service `S`, over links with the guarantee `Q`.
 ///
-/// It marks `duplicate_suppressed`, `key_expired` and `load_shed` as a [server](super::Server) does, `call_sent_on` if another leads, and
-/// `rpc_message_refused`.
+/// Marks `duplicate_suppressed`, `key_expired`, `load_shed` and `rpc_message_refused` like a [single
+/// server](super::Server), and `call_sent_on` when it redirects a call because it is not the leader.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Replica<S: Service, Q> {
-    /// `None`: every copy of a request is carried out.
-    retention: Option<Retention>,
-    /// After how many entries of the log the state takes their place.
-    compact_every: u64,
+pub struct ReplicatedServer<S: Service, Q> {
+    /// Retention of completion records. If `None`, duplicate requests are executed again.
+    retention: Option<DedupRetention>,
+    /// Number of log entries between snapshots.
+    snapshot_interval: u64,
     state: ServerState<S>,
-    /// The last entry that is in a snapshot.
-    compacted: u64,
+    /// Index of the last log entry in the snapshot.
+    snapshot_index: u64,
     leader: Option<NodeId>,
-    leads: bool,
-    /// Who waits for what is in the log.
-    calls: BTreeMap<Key, Waiting>,
-    /// Who waits for an answer without an entry, by the number under which the log was asked.
-    reads: BTreeMap<u32, Read<S::Request>>,
-    /// How often the log was asked.
-    asked: u32,
+    is_leader: bool,
+    /// Writes that were appended to the log and are waiting for their commit.
+    pending_writes: BTreeMap<IdempotencyKey, Waiter>,
+    /// Reads that are waiting for the log's confirmation, by read ID.
+    pending_reads: BTreeMap<u32, PendingRead<S::Request>>,
+    /// ID of the most recent read request to the log.
+    last_read_id: u32,
     link: PhantomData<fn() -> Q>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Read<Q> {
-    waiting: Waiting,
-    key: Key,
+struct PendingRead<Q> {
+    waiter: Waiter,
+    key: IdempotencyKey,
     request: Q,
 }
 
-impl<S: Service, Q> Replica<S, Q> {
-    /// A replica that compacts the log whenever it has grown by so many entries.
+impl<S: Service, Q> ReplicatedServer<S, Q> {
+    /// Creates a replica that takes a snapshot and compacts the log every `snapshot_interval` entries.
     #[must_use]
-    pub fn new(retention: Option<Retention>, compact_every: u64) -> Self {
-        Replica {
+    pub fn new(retention: Option<DedupRetention>, snapshot_interval: u64) -> Self {
+        ReplicatedServer {
             retention,
-            compact_every,
+            snapshot_interval,
             state: ServerState::default(),
-            compacted: 0,
+            snapshot_index: 0,
             leader: None,
-            leads: false,
-            calls: BTreeMap::new(),
-            reads: BTreeMap::new(),
-            asked: 0,
+            is_leader: false,
+            pending_writes: BTreeMap::new(),
+            pending_reads: BTreeMap::new(),
+            last_read_id: 0,
             link: PhantomData,
         }
     }
 }
 
-impl<S: Service, Q: AtLeast<FairLoss>> Protocol for Replica<S, Q> {
-    type Offers = Serving<S>;
+impl<S: Service, Q: AtLeast<FairLoss>> Protocol for ReplicatedServer<S, Q> {
+    type Offers = ServerPort<S>;
     type Needs =
-        EitherPort<ReplicatedLog<Commit<S::Request>>, Link<Message<S::Request, S::Reply>, Q>>;
+        EitherPort<ReplicatedLog<CommitRecord<S::Request>>, Link<Message<S::Request, S::Reply>, Q>>;
     type Timer = Never;
     type Disk = ();
 
@@ -83,27 +91,29 @@ impl<S: Service, Q: AtLeast<FairLoss>> Protocol for Replica<S, Q> {
             Event::Boot(_) => (),
             Event::Request(never) => match never {},
             Event::Timer(never) => match never {},
-            Event::Indication(Either::Left(notice)) => match notice {
-                Notice::Leader { leader, .. } => self.on_leader(leader, fx),
-                Notice::Committed { index, command } => self.on_committed(index, command, fx),
-                Notice::Restored { index, state } => self.on_restored(index, &state, fx),
-                Notice::Readable(number) => self.on_readable(number, fx),
+            Event::Indication(Either::Left(indication)) => match indication {
+                LogIndication::Leader { leader, .. } => self.on_leader(leader, fx),
+                LogIndication::Committed { index, command } => {
+                    self.on_committed(index, command, fx)
+                }
+                LogIndication::Restored { index, state } => self.on_restored(index, &state, fx),
+                LogIndication::Readable(read_id) => self.on_readable(read_id, fx),
             },
             Event::Indication(Either::Right(Arrival { from, msg })) => match msg {
                 Message::Request {
                     call_id,
                     attempt,
                     key,
-                    done_below,
+                    first_incomplete,
                     request,
                     ..
                 } if key.client == from => {
-                    let waiting = Waiting {
+                    let waiter = Waiter {
                         caller: from,
                         call_id,
                         attempt,
                     };
-                    self.on_request(waiting, key, done_below, request, fx);
+                    self.on_request(waiter, key, first_incomplete, request, fx);
                 }
                 _ => fx.mark("rpc_message_refused"),
             },
@@ -111,176 +121,180 @@ impl<S: Service, Q: AtLeast<FairLoss>> Protocol for Replica<S, Q> {
     }
 }
 
-/// Clients.
-impl<S: Service, Q: AtLeast<FairLoss>> Replica<S, Q> {
+/// Client requests.
+impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
     fn on_request(
         &mut self,
-        waiting: Waiting,
-        key: Key,
-        done_below: u32,
+        waiter: Waiter,
+        key: IdempotencyKey,
+        first_incomplete: u32,
         request: S::Request,
         fx: &mut impl Effects<Self>,
     ) {
-        if !self.leads {
+        if !self.is_leader {
             fx.mark("call_sent_on");
-            return reply(waiting, key, Answer::Elsewhere(self.leader), fx);
+            return reply(waiter, key, CallResult::Elsewhere(self.leader), fx);
         }
-        if S::reads(&request) {
-            self.asked += 1;
-            let read = Read {
-                waiting,
+        if S::is_read_only(&request) {
+            self.last_read_id += 1;
+            let read = PendingRead {
+                waiter,
                 key,
                 request,
             };
-            self.reads.insert(self.asked, read);
-            return fx.request(Either::Left(Demand::Read(self.asked)));
+            self.pending_reads.insert(self.last_read_id, read);
+            return fx.request(Either::Left(LogRequest::Read(self.last_read_id)));
         }
         let at = fx.now();
-        let horizon = self.horizon(at);
-        if let Some(answer) = self.known_answer(&key, &horizon, fx) {
-            return reply(waiting, key, answer, fx);
+        let cutoff = self.cutoff(at);
+        if let Some(result) = self.check_duplicate(&key, &cutoff, fx) {
+            return reply(waiter, key, result, fx);
         }
-        if self.calls.insert(key, waiting).is_some() {
+        if self.pending_writes.insert(key, waiter).is_some() {
             return fx.mark("duplicate_suppressed");
         }
-        let commit = Commit {
+        let commit = CommitRecord {
             key,
             request,
             at,
-            remember: self.retention.is_some(),
-            done_below,
-            horizon,
+            store_reply: self.retention.is_some(),
+            first_incomplete,
+            cutoff,
         };
-        fx.request(Either::Left(Demand::Append(commit)));
+        fx.request(Either::Left(LogRequest::Append(commit)));
     }
 
-    fn horizon(&self, now: LocalTime) -> Horizon {
-        let nothing = Retention {
-            ttl: Span::ZERO,
-            per_client: 0,
+    fn cutoff(&self, now: LocalTime) -> ExpiryCutoff {
+        let no_retention = DedupRetention {
+            ttl: SimDuration::ZERO,
+            max_per_client: 0,
             late_retry: LateRetry::New,
         };
-        self.retention.unwrap_or(nothing).horizon(now)
+        self.retention.unwrap_or(no_retention).cutoff(now)
     }
 
-    /// The answer to a call that was carried out before.
-    fn known_answer(
+    /// Returns the result for a duplicate of an executed call, or `None` if the call is new.
+    fn check_duplicate(
         &self,
-        key: &Key,
-        horizon: &Horizon,
+        key: &IdempotencyKey,
+        cutoff: &ExpiryCutoff,
         fx: &mut impl Effects<Self>,
-    ) -> Option<Answer<S::Reply>> {
+    ) -> Option<CallResult<S::Reply>> {
         self.retention?;
-        let (mark, answer) = match self.state.status(key, horizon) {
+        let (mark, result) = match self.state.status(key, cutoff) {
             CallStatus::New => return None,
-            CallStatus::Done(reply) => ("duplicate_suppressed", Answer::Done(reply)),
-            CallStatus::Expired => ("key_expired", Answer::Expired),
+            CallStatus::Done(reply) => ("duplicate_suppressed", CallResult::Done(reply)),
+            CallStatus::Expired => ("key_expired", CallResult::Expired),
         };
         fx.mark(mark);
-        Some(answer)
+        Some(result)
     }
 }
 
-/// The log.
-impl<S: Service, Q: AtLeast<FairLoss>> Replica<S, Q> {
-    /// Who leads no longer cannot say what becomes of the calls that it has appended.
+/// Indications from the replicated log.
+impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
+    /// Handles a leader change. A deposed leader reports the outcome of its pending writes as unknown and redirects its
+    /// pending reads.
     fn on_leader(&mut self, leader: Option<NodeId>, fx: &mut impl Effects<Self>) {
-        self.leads = leader == Some(fx.me());
+        self.is_leader = leader == Some(fx.me());
         self.leader = leader;
-        if self.leads {
+        if self.is_leader {
             return;
         }
-        for (key, waiting) in core::mem::take(&mut self.calls) {
-            reply(waiting, key, Answer::Unknown, fx);
+        for (key, waiter) in core::mem::take(&mut self.pending_writes) {
+            reply(waiter, key, CallResult::Unknown, fx);
         }
-        for Read { waiting, key, .. } in core::mem::take(&mut self.reads).into_values() {
-            reply(waiting, key, Answer::Elsewhere(leader), fx);
+        for PendingRead { waiter, key, .. } in
+            core::mem::take(&mut self.pending_reads).into_values()
+        {
+            reply(waiter, key, CallResult::Elsewhere(leader), fx);
         }
     }
 
     fn on_committed(
         &mut self,
         index: u64,
-        commit: Commit<S::Request>,
+        commit: CommitRecord<S::Request>,
         fx: &mut impl Effects<Self>,
     ) {
         let key = commit.key;
-        let known = self.known_answer(&key, &commit.horizon, fx);
-        let answer = match known.or_else(|| self.refusal(&commit, fx)) {
-            Some(answer) => answer,
+        let duplicate = self.check_duplicate(&key, &commit.cutoff, fx);
+        let result = match duplicate.or_else(|| self.reject_if_full(&commit, fx)) {
+            Some(result) => result,
             None => {
                 let executed = self.state.commit(commit);
-                let answer = Answer::Done(executed.reply.clone());
-                if self.leads {
+                let result = CallResult::Done(executed.reply.clone());
+                if self.is_leader {
                     fx.indicate(Executed {
                         effect: executed.effect.map(EffectNumber::shared),
                         ..executed
                     });
                 }
-                answer
+                result
             }
         };
-        if let Some(waiting) = self.calls.remove(&key) {
-            reply(waiting, key, answer, fx);
+        if let Some(waiter) = self.pending_writes.remove(&key) {
+            reply(waiter, key, result, fx);
         }
-        if index.saturating_sub(self.compacted) >= self.compact_every {
-            self.compacted = index;
-            let (upto, state) = (index, wire::encode(&self.state));
-            fx.request(Either::Left(Demand::Compact { upto, state }));
+        if index.saturating_sub(self.snapshot_index) >= self.snapshot_interval {
+            self.snapshot_index = index;
+            let (last_index, state) = (index, wire::encode(&self.state));
+            fx.request(Either::Left(LogRequest::Compact { last_index, state }));
         }
     }
 
-    /// The answer to a call for whose reply there is no room. Decided when it is applied, so that all replicas decide the same.
-    fn refusal(
+    /// Rejects a call if its client has reached the limit on completion records. This check runs when the entry is
+    /// applied, so that all replicas reach the same decision.
+    fn reject_if_full(
         &mut self,
-        commit: &Commit<S::Request>,
+        commit: &CommitRecord<S::Request>,
         fx: &mut impl Effects<Self>,
-    ) -> Option<Answer<S::Reply>> {
-        let per_client = self.retention?.per_client;
-        if self.state.has_room(commit, per_client) {
+    ) -> Option<CallResult<S::Reply>> {
+        let per_client = self.retention?.max_per_client;
+        if self.state.has_capacity(commit, per_client) {
             return None;
         }
         fx.mark("load_shed");
-        Some(Answer::Refused)
+        Some(CallResult::Refused)
     }
 
     fn on_restored(&mut self, index: u64, state: &[u8], fx: &mut impl Effects<Self>) {
         match wire::decode(state) {
             Some(state) => {
                 self.state = state;
-                self.compacted = index;
+                self.snapshot_index = index;
             }
             None => fx.mark("rpc_message_refused"),
         }
     }
 
-    fn on_readable(&mut self, number: u32, fx: &mut impl Effects<Self>) {
-        let Some(read) = self.reads.remove(&number) else {
+    fn on_readable(&mut self, read_id: u32, fx: &mut impl Effects<Self>) {
+        let Some(read) = self.pending_reads.remove(&read_id) else {
             return;
         };
-        let Read {
-            waiting,
+        let PendingRead {
+            waiter,
             key,
             request,
         } = read;
-        let answer = self.state.read(&request, fx.now());
+        let result = self.state.read(&request, fx.now());
         fx.indicate(Executed {
             key,
             request,
-            reply: answer.clone(),
+            reply: result.clone(),
             effect: None,
         });
-        reply(waiting, key, Answer::Done(answer), fx);
+        reply(waiter, key, CallResult::Done(result), fx);
     }
 }
 
 fn reply<S: Service, Q: AtLeast<FairLoss>>(
-    waiting: Waiting,
-    key: Key,
-    answer: Answer<S::Reply>,
-    fx: &mut impl Effects<Replica<S, Q>>,
+    waiter: Waiter,
+    key: IdempotencyKey,
+    result: CallResult<S::Reply>,
+    fx: &mut impl Effects<ReplicatedServer<S, Q>>,
 ) {
-    let to = waiting.caller.into();
-    let msg = waiting.reply(key, answer);
+    let to = waiter.caller.into();
+    let msg = waiter.reply(key, result);
     fx.request(Either::Right(Transmit { to, msg }));
 }

@@ -1,13 +1,20 @@
-//! A server: it carries out calls, once or as often as they arrive, or passes them on to other servers.
+//! An RPC server, which executes calls with optional deduplication or forwards them to backends.
 //!
-//! Source: CDK §5.3 for at-most-once and the saved reply; Lee et al. 2015 (RIFL) for how long it is saved and that it is saved in one
-//! write with the change of state; [`WorkerPool`](super::worker_pool::WorkerPool) for how a server works. Needs fair-loss links, offers [`Serving`].
-//! Cost: 1 message a request that arrives, and a write if it changes the state. Model: crash-recovery; what is on its way
-//! through the server is lost in a crash.
-//! Where it fails: without [`Retention`] the server carries out every copy of a request; if its completion records are not on the
-//! disk, it may carry a request out once in each life; if it forgets records too early, once after each time that it forgets. A
-//! server in front of others keeps a thread for every call that it waits for: if they are slow, it runs out of threads, and so do
-//! those that wait for it.
+//! Source: CDK §5.3 for at-most-once semantics and saved replies; Lee et al. 2015 (RIFL) for the retention of
+//! completion records and for writing them atomically with the state change.
+//! [`WorkerPool`](super::worker_pool::WorkerPool) describes the threading model. Requires fair-loss links and provides
+//! [`ServerPort`].
+//!
+//! Cost: 1 message per received request, plus a disk write if the request changes the state.
+//!
+//! Fault model: crash-recovery. A crash loses all queued and running requests.
+//!
+//! Limitations:
+//! * Without [`DedupRetention`], the server executes every copy of a request.
+//! * If completion records are not persisted, the server may execute a request once per incarnation.
+//! * If records are discarded too early, the server may execute a request again each time its record is discarded.
+//! * A proxy holds a thread for every call that waits for a backend. Slow backends exhaust its threads, and the
+//!   exhaustion cascades to the servers that call the proxy.
 
 mod proxy;
 
@@ -15,94 +22,96 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::marker::PhantomData;
 
-use abstractions::rpc::{Executed, Key, Service, Serving};
+use abstractions::rpc::{Executed, IdempotencyKey, ServerPort, Service};
 use sim_core::kernel::prelude::*;
 
 use super::caller::Caller;
-use super::message::{Answer, CallId, Message, Timer, Waiting};
-use super::server_state::{CallStatus, Commit, LateRetry, Retention, ServerState};
+use super::message::{CallId, CallResult, Message, Timer, Waiter};
+use super::server_state::{CallStatus, CommitRecord, DedupRetention, LateRetry, ServerState};
 use super::worker_pool::{Admission, Capacity, WorkerPool};
 use proxy::Proxy;
 pub use proxy::{Backends, FanOut};
 
-/// What a server keeps over a crash.
+/// The data that a server persists across crashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Storage {
-    /// The state of the service and the table of calls, in one write.
+    /// The service state and the completion records, in one atomic write.
     Durable,
-    /// A lesson: the state alone.
+    /// Only the service state. This demonstrates duplicate execution after a crash.
     VolatileTable,
-    /// Nothing.
+    /// Nothing is persisted.
     Volatile,
 }
 
-/// A process that serves `S`, over links `Q`.
+/// A server for the service `S`, over links with the guarantee `Q`.
 ///
-/// It marks `duplicate_suppressed`, `key_expired`, `load_shed`, `work_too_late` for what it drops because nobody waits for it any
-/// more, `call_cancelled`, and `rpc_message_refused`; as a caller of others, what a [client](super::Client) marks.
+/// Marks `duplicate_suppressed`, `key_expired`, `load_shed`, `work_too_late` (a job was dropped because its deadline
+/// passed), `call_cancelled` and `rpc_message_refused`. A server that calls backends also emits the marks of a
+/// [client](super::Client).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Server<S: Service, Q> {
     capacity: Capacity,
-    /// `None`: every copy of a request is carried out.
-    retention: Option<Retention>,
+    /// Retention of completion records. If `None`, duplicate requests are executed again.
+    retention: Option<DedupRetention>,
     storage: Storage,
     workers: WorkerPool<Job<S::Request, S::Reply>>,
     state: ServerState<S>,
-    /// What is being carried out, by which job. Without keys every copy is a job, and the last one is here.
-    under_way: BTreeMap<Key, u32>,
-    /// The servers that call this one on behalf of clients; if there are none, clients call it themselves.
+    /// The job number of each call in progress. Without deduplication, every copy of a request is a separate job, and
+    /// this map holds the latest one.
+    in_flight: BTreeMap<IdempotencyKey, u32>,
+    /// The proxies that call this server on behalf of clients. Empty if clients call it directly.
     frontends: Vec<NodeId>,
     proxy: Option<Proxy<S>>,
-    /// How many jobs waited when it told last, if it has told.
-    told: Option<usize>,
+    /// The last reported value of the `queue` gauge.
+    reported_queue_len: Option<usize>,
     link: PhantomData<fn() -> Q>,
 }
 
-/// A request that has come in.
+/// A request that the server is processing.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Job<Q, R> {
-    /// Who waits for the answer: more than one if a call comes in on several ways.
-    waiting: Vec<Waiting>,
-    key: Key,
-    done_below: u32,
-    /// Until when its caller waits, on this server's monotonic clock.
-    until: Option<LocalTime>,
+    /// The attempts that are waiting for the reply. There are several if the call arrived through several proxies.
+    waiters: Vec<Waiter>,
+    key: IdempotencyKey,
+    first_incomplete: u32,
+    /// The caller's deadline, on this server's monotonic clock.
+    deadline: Option<LocalTime>,
     request: Q,
-    /// How many backends were asked, and how many of them have answered.
-    asked: u32,
-    answered: u32,
-    /// What can be said so far, and the part that the reply is of.
-    answer: Option<(u32, Answer<R>)>,
+    /// Number of backend calls started so far.
+    backend_calls: u32,
+    backend_replies: u32,
+    /// The merged result of the completed backend calls, and the lowest part number among them.
+    result: Option<(u32, CallResult<R>)>,
 }
 
 type JobOf<S> = Job<<S as Service>::Request, <S as Service>::Reply>;
 
 impl<S: Service, Q> Server<S, Q> {
-    /// A server that carries out calls itself.
+    /// Creates a server that executes calls itself.
     #[must_use]
-    pub fn new(capacity: Capacity, retention: Option<Retention>, storage: Storage) -> Self {
+    pub fn new(capacity: Capacity, retention: Option<DedupRetention>, storage: Storage) -> Self {
         Server {
             capacity,
             retention,
             storage,
             workers: WorkerPool::new(),
             state: ServerState::default(),
-            under_way: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             frontends: Vec::new(),
             proxy: None,
-            told: None,
+            reported_queue_len: None,
             link: PhantomData,
         }
     }
 
-    /// A server that asks others, and keeps nothing itself.
+    /// Turns this server into a stateless proxy that forwards calls to `backends`.
     ///
     /// # Panics
-    /// If there are no backends.
+    /// Panics if there are no backends.
     #[must_use]
-    pub fn in_front_of(self, backends: Backends) -> Self {
+    pub fn with_backends(self, backends: Backends) -> Self {
         let proxy = Proxy {
-            fan: backends.fan,
+            fan_out: backends.fan_out,
             caller: Caller::new(backends.policy, backends.servers),
             jobs: BTreeMap::new(),
         };
@@ -112,27 +121,27 @@ impl<S: Service, Q> Server<S, Q> {
         }
     }
 
-    /// A server that is asked by these servers, in the name of clients, and by nobody else.
+    /// Makes this server a backend that accepts calls only from `frontends`, which act on behalf of clients.
     #[must_use]
-    pub fn behind(self, frontends: Vec<NodeId>) -> Self {
+    pub fn with_frontends(self, frontends: Vec<NodeId>) -> Self {
         Server { frontends, ..self }
     }
 
-    /// How many replies it remembers.
+    /// Returns the number of stored completion records.
     #[must_use]
-    pub fn remembered(&self) -> usize {
-        self.state.records()
+    pub fn completion_records(&self) -> usize {
+        self.state.record_count()
     }
 
-    /// How many requests it has not answered yet.
+    /// Returns the number of queued and running requests.
     #[must_use]
-    pub fn under_way(&self) -> usize {
+    pub fn in_flight(&self) -> usize {
         self.workers.len()
     }
 }
 
 impl<S: Service, Q: AtLeast<FairLoss>> Protocol for Server<S, Q> {
-    type Offers = Serving<S>;
+    type Offers = ServerPort<S>;
     type Needs = Link<Message<S::Request, S::Reply>, Q>;
     type Timer = Timer;
     type Disk = ServerState<S>;
@@ -143,36 +152,37 @@ impl<S: Service, Q: AtLeast<FairLoss>> Protocol for Server<S, Q> {
             Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg }) => self.on_message(from, msg, fx),
             Event::Timer(Timer::Core(job)) => {
-                self.pass_core_on(fx);
-                self.on_computed(job, fx);
+                self.release_core(fx);
+                self.on_cpu_done(job, fx);
             }
-            Event::Timer(Timer::Io(job)) => self.carry_out(job, fx),
+            Event::Timer(Timer::Io(job)) => self.execute(job, fx),
             Event::Timer(Timer::Attempt(call)) => {
-                let ended = self
+                let completed = self
                     .proxy
                     .as_mut()
-                    .and_then(|proxy| proxy.caller.on_attempt(call, fx));
-                self.on_ended(ended, fx);
+                    .and_then(|proxy| proxy.caller.on_attempt_timer(call, fx));
+                self.on_backend_completed(completed, fx);
             }
             Event::Timer(Timer::Hedge(call)) => {
                 if let Some(proxy) = &mut self.proxy {
-                    proxy.caller.on_hedge(call, fx);
+                    proxy.caller.on_hedge_timer(call, fx);
                 }
             }
             Event::Timer(Timer::Again(_)) => (),
         }
-        // Threads that have become free. A job may end as soon as it begins, and a queue may be long.
-        while let Some(next) = self.workers.begin_next(&self.capacity) {
-            self.begin(next, fx);
+        // Assign free threads to queued jobs. This is a loop, not recursion, because a job can finish as soon as it
+        // starts and the queue can be long.
+        while let Some(next) = self.workers.start_next(&self.capacity) {
+            self.start_job(next, fx);
         }
         let waiting = self.workers.waiting();
-        if self.told.replace(waiting) != Some(waiting) {
-            fx.level("queue", waiting as u64);
+        if self.reported_queue_len.replace(waiting) != Some(waiting) {
+            fx.gauge("queue", waiting as u64);
         }
     }
 }
 
-/// What comes in.
+/// Startup and incoming messages.
 impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
     fn on_boot(&mut self, boot: Boot<ServerState<S>>, fx: &mut impl Effects<Self>) {
         if let Some(proxy) = &mut self.proxy {
@@ -180,8 +190,8 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
         }
         if boot.is_recovery() {
             self.state = boot.disk;
-            // It may have crashed between the write and saying so.
-            if let Some(last) = self.state.last() {
+            // The server may have crashed after the last write but before it reported the effect.
+            if let Some(last) = self.state.last_executed() {
                 fx.indicate(last.clone());
             }
         }
@@ -198,25 +208,25 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
                 call_id,
                 attempt,
                 key,
-                done_below,
-                left,
+                first_incomplete,
+                remaining,
                 request,
             } => {
                 let now = fx.monotonic();
-                let waiting = Waiting {
+                let waiting = Waiter {
                     caller: from,
                     call_id,
                     attempt,
                 };
                 let job = Job {
-                    waiting: alloc::vec![waiting],
+                    waiters: alloc::vec![waiting],
                     key,
-                    done_below,
-                    until: left.map(|left| now.after(left)),
+                    first_incomplete,
+                    deadline: remaining.map(|remaining| now.after(remaining)),
                     request,
-                    asked: 0,
-                    answered: 0,
-                    answer: None,
+                    backend_calls: 0,
+                    backend_replies: 0,
+                    result: None,
                 };
                 self.on_request(from, job, fx);
             }
@@ -224,12 +234,12 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
             Message::Reply {
                 call_id,
                 attempt,
-                answer,
+                result,
                 ..
             } => match &mut self.proxy {
                 Some(proxy) => {
-                    let ended = proxy.caller.on_reply(from, (call_id, attempt, answer), fx);
-                    self.on_ended(ended, fx);
+                    let completed = proxy.caller.on_reply(from, (call_id, attempt, result), fx);
+                    self.on_backend_completed(completed, fx);
                 }
                 None => fx.mark("rpc_message_refused"),
             },
@@ -237,20 +247,20 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
     }
 
     fn on_request(&mut self, from: NodeId, job: JobOf<S>, fx: &mut impl Effects<Self>) {
-        let may_ask = match self.frontends.is_empty() {
+        let is_authorized = match self.frontends.is_empty() {
             true => job.key.client == from,
             false => self.frontends.contains(&from),
         };
-        if !may_ask || job.key.client.0 >= fx.nodes() {
+        if !is_authorized || job.key.client.0 >= fx.nodes() {
             return fx.mark("rpc_message_refused");
         }
         let mut is_full = false;
-        if let (Some(retention), false) = (self.retention, S::reads(&job.request)) {
-            if let Some((mark, answer)) = self.known_answer(&retention, &job, fx) {
+        if let (Some(retention), false) = (self.retention, S::is_read_only(&job.request)) {
+            if let Some((mark, result)) = self.check_duplicate(&retention, &job, fx) {
                 fx.mark(mark);
-                return self.reply(&job, &answer, fx);
+                return self.reply(&job, &result, fx);
             }
-            if self.is_under_way(&job) {
+            if self.join_in_flight(&job) {
                 return fx.mark("duplicate_suppressed");
             }
             is_full = self.is_table_full(&retention, job.key.client);
@@ -263,157 +273,159 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
         match admission {
             Admission::Full => {
                 fx.mark("load_shed");
-                self.reply(&copy, &Answer::Refused, fx);
+                self.reply(&copy, &CallResult::Refused, fx);
             }
             Admission::Queued(number) => {
-                self.under_way.insert(key, number);
+                self.in_flight.insert(key, number);
             }
-            Admission::Begun(number) => {
-                self.under_way.insert(key, number);
-                self.begin(number, fx);
+            Admission::Started(number) => {
+                self.in_flight.insert(key, number);
+                self.start_job(number, fx);
             }
         }
     }
 
-    /// The answer to a call that was carried out before. Calls that only read have no completion record, and a proxy leaves the
-    /// question to its backends.
-    fn known_answer(
+    /// Returns the mark and the result for a duplicate of an executed call, or `None` if the call is new. Read-only
+    /// calls have no completion records, and a proxy leaves this check to its backends.
+    fn check_duplicate(
         &mut self,
-        retention: &Retention,
+        retention: &DedupRetention,
         job: &JobOf<S>,
         fx: &mut impl Effects<Self>,
-    ) -> Option<(&'static str, Answer<S::Reply>)> {
+    ) -> Option<(&'static str, CallResult<S::Reply>)> {
         if self.proxy.is_some() {
             return None;
         }
-        let horizon = retention.horizon(fx.now());
-        self.state.acknowledge(&job.key, job.done_below);
-        match self.state.status(&job.key, &horizon) {
+        let cutoff = retention.cutoff(fx.now());
+        self.state.acknowledge(&job.key, job.first_incomplete);
+        match self.state.status(&job.key, &cutoff) {
             CallStatus::New => None,
-            CallStatus::Done(reply) => Some(("duplicate_suppressed", Answer::Done(reply))),
-            CallStatus::Expired => Some(("key_expired", Answer::Expired)),
+            CallStatus::Done(reply) => Some(("duplicate_suppressed", CallResult::Done(reply))),
+            CallStatus::Expired => Some(("key_expired", CallResult::Expired)),
         }
     }
 
-    /// Is the call being carried out? Then whoever asks waits with the others.
-    fn is_under_way(&mut self, job: &JobOf<S>) -> bool {
-        let number = self.under_way.get(&job.key).copied();
-        let Some(known) = number.and_then(|number| self.workers.job(number)) else {
+    /// If the same call is already in progress, adds the new attempt to its waiters and returns `true`.
+    fn join_in_flight(&mut self, job: &JobOf<S>) -> bool {
+        let number = self.in_flight.get(&job.key).copied();
+        let Some(existing) = number.and_then(|number| self.workers.job(number)) else {
             return false;
         };
-        for waiting in &job.waiting {
-            known.waiting.retain(|known| known.caller != waiting.caller);
-            known.waiting.push(*waiting);
+        for waiting in &job.waiters {
+            existing
+                .waiters
+                .retain(|existing| existing.caller != waiting.caller);
+            existing.waiters.push(*waiting);
         }
         true
     }
 
-    /// Is there no room for another reply to this client?
-    fn is_table_full(&self, retention: &Retention, client: NodeId) -> bool {
-        let first = |client| Key {
+    /// Returns `true` if the client has reached its limit on completion records, including calls in progress.
+    fn is_table_full(&self, retention: &DedupRetention, client: NodeId) -> bool {
+        let first = |client| IdempotencyKey {
             client: NodeId(client),
             incarnation: 0,
-            number: 0,
+            seq: 0,
             part: 0,
         };
-        let of_client = first(client.0)..first(client.0.saturating_add(1));
-        let coming = self.under_way.range(of_client).count();
+        let client_keys = first(client.0)..first(client.0.saturating_add(1));
+        let in_progress = self.in_flight.range(client_keys).count();
         self.proxy.is_none()
-            && self.state.records_of(client) + coming >= retention.per_client as usize
+            && self.state.record_count_of(client) + in_progress >= retention.max_per_client as usize
     }
 
-    /// A caller waits no longer. If nobody does, a job that has not had a core is dropped.
+    /// Handles a cancellation. Drops the job if it has no other waiters and has not started to run on a core.
     fn on_cancel(
         &mut self,
         caller: NodeId,
         call_id: CallId,
-        key: Key,
+        key: IdempotencyKey,
         fx: &mut impl Effects<Self>,
     ) {
-        let number = self.under_way.get(&key).copied();
+        let number = self.in_flight.get(&key).copied();
         let Some((number, job)) =
             number.and_then(|number| Some((number, self.workers.job(number)?)))
         else {
             return;
         };
-        let is_it = |waiting: &Waiting| waiting.caller == caller && waiting.call_id == call_id;
-        if job.waiting.iter().all(is_it) && self.workers.withdraw(number).is_some() {
-            self.under_way.remove(&key);
+        let is_canceled = |waiting: &Waiter| waiting.caller == caller && waiting.call_id == call_id;
+        if job.waiters.iter().all(is_canceled) && self.workers.cancel(number).is_some() {
+            self.in_flight.remove(&key);
             fx.mark("call_cancelled");
         }
     }
 
-    fn reply(&self, job: &JobOf<S>, answer: &Answer<S::Reply>, fx: &mut impl Effects<Self>) {
-        for waiting in &job.waiting {
-            fx.send(waiting.caller, waiting.reply(job.key, answer.clone()));
+    fn reply(&self, job: &JobOf<S>, result: &CallResult<S::Reply>, fx: &mut impl Effects<Self>) {
+        for waiting in &job.waiters {
+            fx.send(waiting.caller, waiting.reply(job.key, result.clone()));
         }
     }
 }
 
-/// The way of a job through the server.
+/// The life cycle of a job.
 impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
-    /// A job has a thread, and wants a core.
-    fn begin(&mut self, number: u32, fx: &mut impl Effects<Self>) {
-        if self.is_too_late(number, fx) {
-            self.end(number, None, fx);
+    /// Starts a job that has acquired a thread. Its first step is to acquire a core.
+    fn start_job(&mut self, number: u32, fx: &mut impl Effects<Self>) {
+        if self.deadline_passed(number, fx) {
+            self.finish_job(number, None, fx);
         } else if self.capacity.cpu.is_none() {
-            self.on_computed(number, fx);
-        } else if self.workers.compute(&self.capacity, number) {
-            self.occupy(number, fx);
+            self.on_cpu_done(number, fx);
+        } else if self.workers.acquire_core(&self.capacity, number) {
+            self.run_on_core(number, fx);
         }
     }
 
-    /// Is the deadline of a job over? Then nobody waits for its answer any more.
-    fn is_too_late(&mut self, number: u32, fx: &mut impl Effects<Self>) -> bool {
+    /// Returns `true`, and marks `work_too_late`, if the job's deadline has passed.
+    fn deadline_passed(&mut self, number: u32, fx: &mut impl Effects<Self>) -> bool {
         let now = fx.monotonic();
         let job = self.workers.job(number);
-        let is_late = job.is_some_and(|job| job.until.is_some_and(|until| until <= now));
+        let is_late = job.is_some_and(|job| job.deadline.is_some_and(|deadline| deadline <= now));
         if is_late {
             fx.mark("work_too_late");
         }
         is_late
     }
 
-    /// A core is free: gives it to the next job that waits for one and is not too late.
-    fn pass_core_on(&mut self, fx: &mut impl Effects<Self>) {
-        while let Some(next) = self.workers.computed() {
-            if !self.is_too_late(next, fx) {
-                return self.occupy(next, fx);
+    /// Releases a core to the next ready job, dropping any jobs whose deadlines have passed.
+    fn release_core(&mut self, fx: &mut impl Effects<Self>) {
+        while let Some(next) = self.workers.release_core() {
+            if !self.deadline_passed(next, fx) {
+                return self.run_on_core(next, fx);
             }
-            self.end(next, None, fx);
+            self.finish_job(next, None, fx);
         }
     }
 
-    /// A job has a core, and computes.
-    fn occupy(&mut self, number: u32, fx: &mut impl Effects<Self>) {
+    /// Runs a job on the core that it has acquired.
+    fn run_on_core(&mut self, number: u32, fx: &mut impl Effects<Self>) {
         if let Some(cpu) = &self.capacity.cpu {
             let time = fx.draw("cpu", cpu);
             fx.arm(Timer::Core(number), time);
         }
     }
 
-    /// A job has computed: now it waits for a disk or for the backends.
-    fn on_computed(&mut self, number: u32, fx: &mut impl Effects<Self>) {
+    /// Continues a job after its CPU phase by starting its I/O or its backend calls.
+    fn on_cpu_done(&mut self, number: u32, fx: &mut impl Effects<Self>) {
         if self.proxy.is_some() {
-            return self.ask(number, fx);
+            return self.call_backends(number, fx);
         }
         match &self.capacity.io {
             Some(io) => {
                 let time = fx.draw("io", io);
                 fx.arm(Timer::Io(number), time);
             }
-            None => self.carry_out(number, fx),
+            None => self.execute(number, fx),
         }
     }
 
-    /// Carries out a job: changes the state, keeps a completion record, and answers.
-    fn carry_out(&mut self, number: u32, fx: &mut impl Effects<Self>) {
+    /// Executes a job: updates the state, stores the completion record and replies.
+    fn execute(&mut self, number: u32, fx: &mut impl Effects<Self>) {
         let Some(job) = self.workers.job(number) else {
             return;
         };
-        let (key, request, done_below) = (job.key, job.request.clone(), job.done_below);
+        let (key, request, first_incomplete) = (job.key, job.request.clone(), job.first_incomplete);
         let at = fx.now();
-        let executed = if S::reads(&request) {
+        let executed = if S::is_read_only(&request) {
             let reply = self.state.read(&request, at);
             Executed {
                 key,
@@ -422,44 +434,49 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
                 effect: None,
             }
         } else {
-            let nothing = Retention {
-                ttl: Span::ZERO,
-                per_client: 0,
+            let no_retention = DedupRetention {
+                ttl: SimDuration::ZERO,
+                max_per_client: 0,
                 late_retry: LateRetry::New,
             };
-            let commit = Commit {
+            let commit = CommitRecord {
                 key,
                 request,
                 at,
-                remember: self.retention.is_some(),
-                done_below,
-                horizon: self.retention.unwrap_or(nothing).horizon(at),
+                store_reply: self.retention.is_some(),
+                first_incomplete,
+                cutoff: self.retention.unwrap_or(no_retention).cutoff(at),
             };
             match self.storage {
                 Storage::Durable => fx.persist(commit.clone()),
-                Storage::VolatileTable => fx.persist(Commit {
-                    remember: false,
+                Storage::VolatileTable => fx.persist(CommitRecord {
+                    store_reply: false,
                     ..commit.clone()
                 }),
                 Storage::Volatile => (),
             }
             self.state.commit(commit)
         };
-        let answer = Answer::Done(executed.reply.clone());
+        let result = CallResult::Done(executed.reply.clone());
         fx.indicate(executed);
-        self.end(number, Some(answer), fx);
+        self.finish_job(number, Some(result), fx);
     }
 
-    /// A job has ended, and its thread is free.
-    fn end(&mut self, number: u32, answer: Option<Answer<S::Reply>>, fx: &mut impl Effects<Self>) {
-        let Some(job) = self.workers.end(number) else {
+    /// Finishes a job, releases its thread and sends the result, if any.
+    fn finish_job(
+        &mut self,
+        number: u32,
+        result: Option<CallResult<S::Reply>>,
+        fx: &mut impl Effects<Self>,
+    ) {
+        let Some(job) = self.workers.finish(number) else {
             return;
         };
-        if self.under_way.get(&job.key) == Some(&number) {
-            self.under_way.remove(&job.key);
+        if self.in_flight.get(&job.key) == Some(&number) {
+            self.in_flight.remove(&job.key);
         }
-        if let Some(answer) = answer {
-            self.reply(&job, &answer, fx);
+        if let Some(result) = result {
+            self.reply(&job, &result, fx);
         }
     }
 }

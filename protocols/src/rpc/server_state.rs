@@ -1,101 +1,110 @@
-//! What a server keeps: the state of its service, and a completion record of each call that it has carried out.
+//! The state of a server: the service state and a completion record for each executed call.
 //!
-//! Source: Lee et al. 2015 (RIFL), §3: the reply is saved together with the change of state, until the client says that it needs
-//! it no more. Three bounds limit the records: a watermark a client, a number of records a client, above which its calls are
-//! refused, and a time to live. If a server discards a record before the client says so, it raises the watermark: it answers a late
-//! retry with [`Answer::Expired`](super::message::Answer::Expired) and never carries it out again.
+//! Source: Lee et al. 2015 (RIFL), §3. The server stores each reply atomically with the state change and keeps it until
+//! the client acknowledges it. Three mechanisms bound the number of records:
+//! * Each client sends a watermark, below which its records are discarded.
+//! * Each client has a record limit, at which its calls are rejected.
+//! * Records have a time to live (TTL).
+//!
+//! If the server discards an unacknowledged record, it raises the watermark itself. It then responds to a late retry
+//! with [`CallResult::Expired`](super::message::CallResult::Expired) and never executes the call again.
 
 use alloc::collections::BTreeMap;
 use core::fmt;
 
-use abstractions::rpc::{EffectNumber, Executed, Key, Service};
+use abstractions::rpc::{EffectNumber, Executed, IdempotencyKey, Service};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-/// How long a server keeps completion records, and how many.
+/// Limits on the age and number of the completion records that a server keeps for deduplication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Retention {
-    /// How long a reply is kept, on the server's wall clock.
-    pub ttl: Span,
-    /// How many records are kept for one client; while there is no room, its calls are refused.
-    pub per_client: u32,
-    /// What the server does with a retry that comes too late.
+pub struct DedupRetention {
+    /// Time to live of a record, on the server's wall clock.
+    pub ttl: SimDuration,
+    /// Maximum number of records per client. Calls of a client at this limit are rejected.
+    pub max_per_client: u32,
+    /// Handling of a retry that arrives after its record has expired.
     pub late_retry: LateRetry,
 }
 
-/// What a server takes a retry for if it no longer has the completion record of the call.
+/// The handling of a retry whose completion record has expired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum LateRetry {
-    /// A call whose reply has expired: the server says so.
+    /// The server replies that the call has expired.
     Expired,
-    /// A new call, which it carries out again. This is wrong on purpose, to show what happens.
+    /// The server executes the retry as a new call. This is deliberately incorrect and demonstrates duplicate
+    /// execution.
     New,
 }
 
-/// One change of the state, applied in memory and on the disk alike.
+/// One state change, which is applied identically in memory and on disk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Commit<Q> {
-    /// The call that asks for it.
-    pub key: Key,
-    /// What is to be carried out.
+pub struct CommitRecord<Q> {
+    /// Idempotency key of the call.
+    pub key: IdempotencyKey,
+    /// Operation to execute.
     pub request: Q,
-    /// The server's wall clock.
+    /// Execution time, on the server's wall clock.
     pub at: LocalTime,
-    /// Whether the reply is remembered.
-    pub remember: bool,
-    /// The client's watermark: it needs no reply to its calls with smaller numbers.
-    pub done_below: u32,
-    /// How old a completion record may be.
-    pub horizon: Horizon,
+    /// Whether to store a completion record.
+    pub store_reply: bool,
+    /// The client's watermark. The client no longer needs the replies to calls with lower sequence numbers.
+    pub first_incomplete: u32,
+    /// Expiry cutoff for existing completion records.
+    pub cutoff: ExpiryCutoff,
 }
 
-/// How old a completion record may be.
+/// The point in time before which completion records are expired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Horizon {
-    /// Records of calls that were carried out before this time are discarded.
-    pub since: LocalTime,
-    /// Whether a retry of such a call counts as expired; else it counts as new.
-    pub expires: bool,
+pub struct ExpiryCutoff {
+    /// Execution time of the oldest records to keep. Earlier records are discarded.
+    pub keep_since: LocalTime,
+    /// Whether a retry of a discarded call is reported as expired. Otherwise it is treated as a new call.
+    pub report_expired: bool,
 }
 
-impl Retention {
-    /// The horizon at a time on the wall clock.
+impl DedupRetention {
+    /// Returns the expiry cutoff at the wall-clock time `now`.
     #[must_use]
-    pub fn horizon(&self, now: LocalTime) -> Horizon {
+    pub fn cutoff(&self, now: LocalTime) -> ExpiryCutoff {
         let ttl = i64::try_from(self.ttl.as_nanos()).unwrap_or(i64::MAX);
-        Horizon {
-            since: LocalTime::from_nanos(now.as_nanos().saturating_sub(ttl)),
-            expires: self.late_retry == LateRetry::Expired,
+        ExpiryCutoff {
+            keep_since: LocalTime::from_nanos(now.as_nanos().saturating_sub(ttl)),
+            report_expired: self.late_retry == LateRetry::Expired,
         }
     }
 }
 
-impl<Q: fmt::Display> fmt::Display for Commit<Q> {
+impl<Q: fmt::Display> fmt::Display for CommitRecord<Q> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let and = if self.remember { " and its reply" } else { "" };
-        write!(f, "Commit{{{} {}{and}}}", self.key, self.request)
+        let suffix = if self.store_reply {
+            " and its reply"
+        } else {
+            ""
+        };
+        write!(f, "Commit{{{} {}{suffix}}}", self.key, self.request)
     }
 }
 
-/// The state of a service and the completion records of its calls. A server has one in memory and one on its disk.
+/// The state of a service and the completion records of its calls. A server keeps one copy in memory and one on disk.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct ServerState<S: Service> {
     state: S::State,
-    /// How often the state has changed.
+    /// Number of state changes so far.
     effects: u64,
-    /// The last change.
-    last: Option<Executed<S::Request, S::Reply>>,
+    /// The most recent state change.
+    last_executed: Option<Executed<S::Request, S::Reply>>,
     clients: BTreeMap<NodeId, Session<S::Reply>>,
 }
 
-// Derived, it would ask for a default of the requests as well.
+// A derived implementation would add an unnecessary `S: Default` bound.
 impl<S: Service> Default for ServerState<S> {
     fn default() -> Self {
         ServerState {
             state: S::State::default(),
             effects: 0,
-            last: None,
+            last_executed: None,
             clients: BTreeMap::new(),
         }
     }
@@ -104,35 +113,35 @@ impl<S: Service> Default for ServerState<S> {
 /// The completion records of one client.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct Session<R> {
-    /// The client's present life; records of earlier lives are discarded.
+    /// The client's latest known incarnation. Records of earlier incarnations are discarded.
     incarnation: u32,
-    /// Records of calls with smaller numbers are discarded.
-    below: u32,
-    /// By the number and the part of the call.
+    /// Records of calls with lower sequence numbers are discarded.
+    watermark: u32,
+    /// Records by the sequence number and part number of the call.
     records: BTreeMap<(u32, u32), CompletionRecord<R>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct CompletionRecord<R> {
     reply: R,
-    at: LocalTime,
+    executed_at: LocalTime,
 }
 
-/// What the completion records tell of a call.
+/// The status of a call according to the completion records.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum CallStatus<R> {
-    /// It was never carried out.
+    /// The call has not been executed.
     New,
-    /// It was carried out, and this was answered.
+    /// The call was executed and produced this reply.
     Done(R),
-    /// Its record may have been discarded.
+    /// The call's record may have been discarded.
     Expired,
 }
 
 impl<S: Service> ServerState<S> {
-    /// Has this call been carried out?
+    /// Looks up whether the call with this key has been executed.
     #[must_use]
-    pub fn status(&self, key: &Key, horizon: &Horizon) -> CallStatus<S::Reply> {
+    pub fn status(&self, key: &IdempotencyKey, cutoff: &ExpiryCutoff) -> CallStatus<S::Reply> {
         let Some(session) = self.clients.get(&key.client) else {
             return CallStatus::New;
         };
@@ -142,39 +151,42 @@ impl<S: Service> ServerState<S> {
                 false => CallStatus::Expired,
             };
         }
-        match session.records.get(&(key.number, key.part)) {
-            Some(saved) if saved.at >= horizon.since => CallStatus::Done(saved.reply.clone()),
-            Some(_) if horizon.expires => CallStatus::Expired,
+        match session.records.get(&(key.seq, key.part)) {
+            Some(saved) if saved.executed_at >= cutoff.keep_since => {
+                CallStatus::Done(saved.reply.clone())
+            }
+            Some(_) if cutoff.report_expired => CallStatus::Expired,
             Some(_) => CallStatus::New,
-            None if key.number < session.below => CallStatus::Expired,
+            None if key.seq < session.watermark => CallStatus::Expired,
             None => CallStatus::New,
         }
     }
 
-    /// Discards the records of a client's calls below a number: it has the replies.
-    pub fn acknowledge(&mut self, key: &Key, below: u32) {
+    /// Discards a client's records with sequence numbers below `watermark`, because the client has received those
+    /// replies.
+    pub fn acknowledge(&mut self, key: &IdempotencyKey, watermark: u32) {
         let session = self.session(key);
         if key.incarnation == session.incarnation {
-            session.raise(below);
+            session.raise_watermark(watermark);
         }
     }
 
-    /// Answers a call that only reads.
+    /// Executes a read-only call.
     pub fn read(&mut self, request: &S::Request, at: LocalTime) -> S::Reply {
         S::apply(&mut self.state, request, at)
     }
 
-    /// Carries out a change.
-    pub fn commit(&mut self, commit: Commit<S::Request>) -> Executed<S::Request, S::Reply> {
+    /// Applies a state change and, if requested, stores its completion record.
+    pub fn commit(&mut self, commit: CommitRecord<S::Request>) -> Executed<S::Request, S::Reply> {
         let reply = S::apply(&mut self.state, &commit.request, commit.at);
         self.effects += 1;
-        self.discard(&commit);
-        if commit.remember {
-            let (key, at, reply) = (&commit.key, commit.at, reply.clone());
+        self.collect_garbage(&commit);
+        if commit.store_reply {
+            let (key, executed_at, reply) = (&commit.key, commit.at, reply.clone());
             let session = self.session(key);
             if key.incarnation == session.incarnation {
-                let saved = CompletionRecord { reply, at };
-                session.records.insert((key.number, key.part), saved);
+                let saved = CompletionRecord { reply, executed_at };
+                session.records.insert((key.seq, key.part), saved);
             }
         }
         let executed = Executed {
@@ -183,41 +195,42 @@ impl<S: Service> ServerState<S> {
             reply,
             effect: Some(EffectNumber::Own(self.effects)),
         };
-        self.last = Some(executed.clone());
+        self.last_executed = Some(executed.clone());
         executed
     }
 
-    /// The last change.
+    /// Returns the most recent state change.
     #[must_use]
-    pub const fn last(&self) -> Option<&Executed<S::Request, S::Reply>> {
-        self.last.as_ref()
+    pub const fn last_executed(&self) -> Option<&Executed<S::Request, S::Reply>> {
+        self.last_executed.as_ref()
     }
 
-    /// Is there room for the reply to a call, among so many of its client, once all are discarded that nobody needs any more?
-    pub fn has_room(&mut self, commit: &Commit<S::Request>, per_client: u32) -> bool {
+    /// Returns `true` if the client has fewer than `max_per_client` records. If it is at the limit, first discards
+    /// acknowledged and expired records.
+    pub fn has_capacity(&mut self, commit: &CommitRecord<S::Request>, max_per_client: u32) -> bool {
         let client = commit.key.client;
-        if self.records_of(client) >= per_client as usize {
-            self.discard(commit);
+        if self.record_count_of(client) >= max_per_client as usize {
+            self.collect_garbage(commit);
         }
-        self.records_of(client) < per_client as usize
+        self.record_count_of(client) < max_per_client as usize
     }
 
-    /// How many completion records there are.
+    /// Returns the total number of completion records.
     #[must_use]
-    pub fn records(&self) -> usize {
+    pub fn record_count(&self) -> usize {
         let records = self.clients.values().map(|session| session.records.len());
         records.sum()
     }
 
-    /// How many of them belong to this client.
+    /// Returns the number of completion records of one client.
     #[must_use]
-    pub fn records_of(&self, client: NodeId) -> usize {
+    pub fn record_count_of(&self, client: NodeId) -> usize {
         let session = self.clients.get(&client);
         session.map_or(0, |session| session.records.len())
     }
 
-    /// The session of a client; a new life of the client begins a new session.
-    fn session(&mut self, key: &Key) -> &mut Session<S::Reply> {
+    /// Returns a client's session. A newer incarnation of the client starts a new session.
+    fn session(&mut self, key: &IdempotencyKey) -> &mut Session<S::Reply> {
         let session = self.clients.entry(key.client).or_insert_with(Session::new);
         if key.incarnation > session.incarnation {
             *session = Session::new();
@@ -226,18 +239,18 @@ impl<S: Service> ServerState<S> {
         session
     }
 
-    /// Discards records that the client needs no more, and records that are too old.
-    fn discard(&mut self, commit: &Commit<S::Request>) {
-        self.acknowledge(&commit.key, commit.done_below);
+    /// Discards acknowledged and expired records.
+    fn collect_garbage(&mut self, commit: &CommitRecord<S::Request>) {
+        self.acknowledge(&commit.key, commit.first_incomplete);
         for session in self.clients.values_mut() {
             let mut last = None;
             session.records.retain(|(number, _), saved| {
-                let is_old = saved.at < commit.horizon.since;
-                last = if is_old { Some(*number) } else { last };
-                !is_old
+                let is_expired = saved.executed_at < commit.cutoff.keep_since;
+                last = if is_expired { Some(*number) } else { last };
+                !is_expired
             });
-            if let (Some(number), true) = (last, commit.horizon.expires) {
-                session.raise(number.saturating_add(1));
+            if let (Some(number), true) = (last, commit.cutoff.report_expired) {
+                session.raise_watermark(number.saturating_add(1));
             }
         }
     }
@@ -247,24 +260,24 @@ impl<R> Session<R> {
     const fn new() -> Self {
         Session {
             incarnation: 0,
-            below: 0,
+            watermark: 0,
             records: BTreeMap::new(),
         }
     }
 
-    /// Discards the records of calls below a number.
-    fn raise(&mut self, below: u32) {
-        if below > self.below {
-            self.below = below;
-            self.records = self.records.split_off(&(below, 0));
+    /// Raises the watermark and discards the records below it.
+    fn raise_watermark(&mut self, watermark: u32) {
+        if watermark > self.watermark {
+            self.watermark = watermark;
+            self.records = self.records.split_off(&(watermark, 0));
         }
     }
 }
 
 impl<S: Service> Disk for ServerState<S> {
-    type Write = Commit<S::Request>;
+    type Write = CommitRecord<S::Request>;
 
-    fn apply(&mut self, commit: Commit<S::Request>) {
+    fn apply(&mut self, commit: CommitRecord<S::Request>) {
         self.commit(commit);
     }
 }

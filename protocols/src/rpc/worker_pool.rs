@@ -1,30 +1,35 @@
-//! The workers of a server: threads, cores, and a queue of jobs that wait for a thread.
+//! The worker pool of a server: threads, cores and a queue of jobs that are waiting for a thread.
 //!
-//! A job holds a thread from its beginning to its end, and a core while it computes; while it waits for a disk or for another
-//! server it keeps its thread, but no core. An event loop has one core and no threads to run out of. If a job computes for `D` and
-//! waits for `Z`, one thread carries out 1/(D+Z) jobs a unit of time, c threads on m cores min(c/(D+Z), m/D), and an event loop
-//! 1/D (Little 1961).
+//! A job holds a thread from start to finish, but holds a core only during its CPU phase. While it waits for a disk or
+//! another server, it keeps the thread and releases the core. An event loop has one core and no thread limit.
+//!
+//! If each job needs CPU time `D` and waiting time `Z`, the maximum throughput is as follows (Little 1961):
+//! * One thread: `1/(D+Z)`.
+//! * `c` threads on `m` cores: `min(c/(D+Z), m/D)`.
+//! * An event loop: `1/D`.
 
 use alloc::collections::{BTreeMap, VecDeque};
 
 use sim_core::kernel::random::Sampler;
 
-/// What a server can carry out at once, and how long a job takes.
+/// The concurrency limits and service times of a server.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Capacity {
-    /// How many jobs may run at once; `None`: an event loop, which begins every job that its queue admits.
+    /// Number of threads. `None` models an event loop, which immediately starts every job that it admits.
     pub threads: Option<u32>,
-    /// How many jobs compute at once.
+    /// Number of CPU cores.
     pub cores: u32,
-    /// How many jobs may wait for a thread; of an event loop, how many jobs it may have. One more is refused.
-    pub queue: u32,
-    /// How long a job computes; `None`: no time at all.
+    /// Maximum number of jobs waiting for a thread or, for an event loop, maximum total number of jobs. Additional jobs
+    /// are rejected.
+    pub queue_limit: u32,
+    /// Distribution of the CPU time per job. `None` means zero.
     pub cpu: Option<Sampler>,
-    /// How long it then waits for a disk or the like.
+    /// Distribution of the I/O wait that follows the CPU phase. `None` means zero.
     pub io: Option<Sampler>,
 }
 
-/// The jobs of a server: each waits for a thread, waits for a core, computes, or waits for something else.
+/// The jobs of a server. Each job is waiting for a thread, waiting for a core, running on a core, or blocked on I/O or
+/// a backend.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct WorkerPool<J> {
     jobs: BTreeMap<u32, J>,
@@ -32,121 +37,123 @@ pub struct WorkerPool<J> {
     queue: VecDeque<u32>,
     /// Jobs that have a thread and wait for a core.
     ready: VecDeque<u32>,
-    begun: u32,
-    computing: u32,
-    last: u32,
+    busy_threads: u32,
+    busy_cores: u32,
+    last_job_number: u32,
 }
 
-/// What becomes of a job that has come in.
+/// The result of submitting a job to the pool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Admission {
-    /// It has a thread.
-    Begun(u32),
-    /// It waits.
+    /// The job received this number and acquired a thread.
+    Started(u32),
+    /// The job received this number and is waiting for a thread.
     Queued(u32),
-    /// There is no room.
+    /// The job was rejected because the queue is full.
     Full,
 }
 
 impl<J> WorkerPool<J> {
-    /// An idle pool.
+    /// Creates an empty pool.
     #[must_use]
     pub const fn new() -> Self {
         WorkerPool {
             jobs: BTreeMap::new(),
             queue: VecDeque::new(),
             ready: VecDeque::new(),
-            begun: 0,
-            computing: 0,
-            last: 0,
+            busy_threads: 0,
+            busy_cores: 0,
+            last_job_number: 0,
         }
     }
 
-    /// A job comes in.
+    /// Starts, queues or rejects a new job.
     pub fn admit(&mut self, capacity: &Capacity, job: J) -> Admission {
         let is_full = match capacity.threads {
-            Some(threads) => self.begun >= threads && self.queue.len() >= capacity.queue as usize,
-            None => self.jobs.len() >= capacity.queue as usize,
+            Some(threads) => {
+                self.busy_threads >= threads && self.queue.len() >= capacity.queue_limit as usize
+            }
+            None => self.jobs.len() >= capacity.queue_limit as usize,
         };
         if is_full {
             return Admission::Full;
         }
-        self.last = self.last.wrapping_add(1);
-        self.jobs.insert(self.last, job);
+        self.last_job_number = self.last_job_number.wrapping_add(1);
+        self.jobs.insert(self.last_job_number, job);
         if capacity
             .threads
-            .is_some_and(|threads| self.begun >= threads)
+            .is_some_and(|threads| self.busy_threads >= threads)
         {
-            self.queue.push_back(self.last);
-            return Admission::Queued(self.last);
+            self.queue.push_back(self.last_job_number);
+            return Admission::Queued(self.last_job_number);
         }
-        self.begun += 1;
-        Admission::Begun(self.last)
+        self.busy_threads += 1;
+        Admission::Started(self.last_job_number)
     }
 
-    /// A begun job wants a core; true if it has one.
-    pub fn compute(&mut self, capacity: &Capacity, number: u32) -> bool {
-        let is_free = self.computing < capacity.cores;
+    /// Acquires a core for a started job. If none is free, queues the job and returns `false`.
+    pub fn acquire_core(&mut self, capacity: &Capacity, number: u32) -> bool {
+        let is_free = self.busy_cores < capacity.cores;
         if is_free {
-            self.computing += 1;
+            self.busy_cores += 1;
         } else {
             self.ready.push_back(number);
         }
         is_free
     }
 
-    /// A job has computed: gives the one that has its core now.
-    pub fn computed(&mut self) -> Option<u32> {
+    /// Releases a core. Returns the ready job that takes it over, if any.
+    pub fn release_core(&mut self) -> Option<u32> {
         let next = self.ready.pop_front();
         if next.is_none() {
-            self.computing = self.computing.saturating_sub(1);
+            self.busy_cores = self.busy_cores.saturating_sub(1);
         }
         next
     }
 
-    /// A begun job has ended: gives it, and its thread is free.
-    pub fn end(&mut self, number: u32) -> Option<J> {
+    /// Removes and returns a started job, releasing its thread.
+    pub fn finish(&mut self, number: u32) -> Option<J> {
         let job = self.jobs.remove(&number)?;
-        self.begun = self.begun.saturating_sub(1);
+        self.busy_threads = self.busy_threads.saturating_sub(1);
         Some(job)
     }
 
-    /// A job that waits gets a thread that is free.
-    pub fn begin_next(&mut self, capacity: &Capacity) -> Option<u32> {
+    /// Starts the next queued job if a thread is free, and returns its number.
+    pub fn start_next(&mut self, capacity: &Capacity) -> Option<u32> {
         if capacity
             .threads
-            .is_some_and(|threads| self.begun >= threads)
+            .is_some_and(|threads| self.busy_threads >= threads)
         {
             return None;
         }
         let next = self.queue.pop_front()?;
-        self.begun += 1;
+        self.busy_threads += 1;
         Some(next)
     }
 
     /// Removes a job that waits for a thread or for a core.
-    pub fn withdraw(&mut self, number: u32) -> Option<J> {
-        let is_it = |waiting: &u32| *waiting == number;
-        if let Some(place) = self.queue.iter().position(is_it) {
-            self.queue.remove(place);
+    pub fn cancel(&mut self, number: u32) -> Option<J> {
+        let is_job = |waiting: &u32| *waiting == number;
+        if let Some(index) = self.queue.iter().position(is_job) {
+            self.queue.remove(index);
             return self.jobs.remove(&number);
         }
-        let place = self.ready.iter().position(is_it)?;
-        self.ready.remove(place);
-        self.end(number)
+        let index = self.ready.iter().position(is_job)?;
+        self.ready.remove(index);
+        self.finish(number)
     }
 
-    /// The job of this number.
+    /// Returns the job with this number.
     pub fn job(&mut self, number: u32) -> Option<&mut J> {
         self.jobs.get_mut(&number)
     }
 
-    /// How many jobs wait for a thread or a core.
+    /// Returns the number of jobs that are waiting for a thread or a core.
     pub fn waiting(&self) -> usize {
         self.queue.len() + self.ready.len()
     }
 
-    /// How many jobs there are.
+    /// Returns the total number of jobs.
     pub fn len(&self) -> usize {
         self.jobs.len()
     }

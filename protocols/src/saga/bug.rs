@@ -1,10 +1,10 @@
-//! Mistakes that sagas can be told to make.
+//! Deliberate bugs that a scenario can enable in sagas.
 
-/// A mistake.
+/// A deliberate bug, named after the faulty behavior.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Bug {
-    /// A coordinator has its sagas in memory only.
+    /// A coordinator does not persist its saga log.
     KeepsLogInMemory,
-    /// A service compensates its step each time that it is asked to: that is not idempotent.
+    /// Compensation is not idempotent: a service compensates its step again for each duplicate request.
     CompensatesAgain,
 }

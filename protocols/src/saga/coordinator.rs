@@ -1,124 +1,132 @@
-//! A coordinator: it asks one service after the other, and turns back when one refuses.
+//! The saga coordinator (orchestrator). It calls the services in order, and compensates the completed steps if one is
+//! rejected.
 //!
-//! Source: Garcia-Molina and Salem 1987: the saga execution component and its log. Needs fair-loss links. Cost without
-//! failures: 2 messages and a write a step. Model: crash-recovery. It asks each service until that has answered; in its next life it goes on
-//! where it was.
-//! Where it fails: a service that is gone for good leaves sagas half done. So does a coordinator that keeps no log.
+//! Source: the saga execution component and its log in Garcia-Molina and Salem 1987.
+//!
+//! * Requires fair-loss links.
+//! * Cost without failures: 2 messages and one disk write per step.
+//! * Fault model: crash-recovery. The coordinator retries each request until the service responds. After a restart, it
+//!   resumes its sagas from the log.
+//! * Limitations: sagas remain incomplete if a service fails permanently, or if the coordinator does not persist its
+//!   log.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 
-use abstractions::saga::{Begin, Progress, SagaId, Sagas};
+use abstractions::saga::{Begin, SagaEvent, SagaId, Sagas};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
 use super::bug::Bug;
 use super::message::Message;
-use crate::atomic_commit::Outcome;
+use crate::atomic_commit::TransactionOutcome;
 
-/// The settings, the same at all coordinators.
+/// Coordinator settings. All coordinators must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct CoordinatorSettings {
-    /// How many services there are, from process 1 on: each does one step, in this order. At least 1.
+    /// Number of services, at least 1. The services are processes 1, 2 and so on, and each executes one step in that
+    /// order.
     pub services: u32,
-    /// How long it waits for an answer before it asks again.
-    pub retry: Span,
-    /// A mistake, if it is to make one.
+    /// Time to wait for a response before retrying.
+    pub retry_interval: SimDuration,
+    /// Deliberate bug to enable, if any.
     pub bug: Option<Bug>,
 }
 
-/// Where a saga is.
+/// The current step of a saga.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Stage {
-    /// This service is to do its step.
+pub enum SagaStage {
+    /// This service must execute its step.
     Does(NodeId),
-    /// This service is to take back its step.
+    /// This service must compensate its step.
     Compensates(NodeId),
 }
 
-/// The sagas of a coordinator, on its disk and in its memory.
+/// The coordinator's saga log. The coordinator keeps it on disk, with a copy in memory.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Log {
-    /// Those that have not ended.
-    open: BTreeMap<SagaId, Stage>,
-    /// The last one that has.
-    last: Option<(SagaId, Outcome)>,
+pub struct SagaLog {
+    /// The sagas in progress.
+    in_progress: BTreeMap<SagaId, SagaStage>,
+    /// The saga that ended most recently, and its outcome.
+    last_ended: Option<(SagaId, TransactionOutcome)>,
 }
 
-/// A record of the log.
+/// A record in the saga log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Entry {
-    /// A saga has come so far.
-    Reached(SagaId, Stage),
-    /// A saga has ended.
-    Ended(SagaId, Outcome),
+pub enum SagaLogRecord {
+    /// A saga has advanced to this stage.
+    Reached(SagaId, SagaStage),
+    /// A saga has committed or aborted.
+    Ended(SagaId, TransactionOutcome),
 }
 
-impl fmt::Display for Entry {
+impl fmt::Display for SagaLogRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Entry::Reached(saga, Stage::Does(node)) => write!(f, "{saga}: node {} does", node.0),
-            Entry::Reached(saga, Stage::Compensates(node)) => {
+            SagaLogRecord::Reached(saga, SagaStage::Does(node)) => {
+                write!(f, "{saga}: node {} does", node.0)
+            }
+            SagaLogRecord::Reached(saga, SagaStage::Compensates(node)) => {
                 write!(f, "{saga}: node {} compensates", node.0)
             }
-            Entry::Ended(saga, outcome) => write!(f, "{saga}: {outcome}"),
+            SagaLogRecord::Ended(saga, outcome) => write!(f, "{saga}: {outcome}"),
         }
     }
 }
 
-impl Disk for Log {
-    type Write = Entry;
+impl Disk for SagaLog {
+    type Write = SagaLogRecord;
 
-    fn apply(&mut self, entry: Entry) {
-        match entry {
-            Entry::Reached(saga, stage) => {
-                self.open.insert(saga, stage);
+    fn apply(&mut self, record: SagaLogRecord) {
+        match record {
+            SagaLogRecord::Reached(saga, stage) => {
+                self.in_progress.insert(saga, stage);
             }
-            Entry::Ended(saga, outcome) => {
-                self.open.remove(&saga);
-                self.last = Some((saga, outcome));
+            SagaLogRecord::Ended(saga, outcome) => {
+                self.in_progress.remove(&saga);
+                self.last_ended = Some((saga, outcome));
             }
         }
     }
 }
 
-/// The timer: a service has not answered about this saga.
+/// The timer that fires when a service has not responded to the current request of a saga.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Unanswered(pub SagaId);
+pub struct RetryTimer(pub SagaId);
 
-impl fmt::Display for Unanswered {
+impl fmt::Display for RetryTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} unanswered", self.0)
     }
 }
 
-/// A process that sees to sagas, over links `Q`.
+/// A process that coordinates sagas, over links `Q`.
 ///
-/// It marks `saga_message_refused` for what is not for it.
+/// Marks `saga_message_refused` when it receives a message that is meant for a service.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Coordinator<Q> {
     settings: CoordinatorSettings,
     incarnation: u32,
-    /// The number of the next saga.
-    next: u32,
-    log: Log,
-    /// Services that had no room when they last told of it.
-    full: BTreeSet<NodeId>,
+    /// Sequence number of the next saga.
+    next_number: u32,
+    log: SagaLog,
+    /// The services whose last report showed no spare capacity.
+    full_services: BTreeSet<NodeId>,
     link: PhantomData<fn() -> Q>,
 }
 
 impl<Q> Coordinator<Q> {
-    /// A coordinator that has begun nothing.
+    /// Creates a coordinator with an empty log.
     #[must_use]
     pub fn new(settings: CoordinatorSettings) -> Self {
         Coordinator {
             settings,
             incarnation: 0,
-            next: 0,
-            log: Log::default(),
-            full: BTreeSet::new(),
+            next_number: 0,
+            log: SagaLog::default(),
+            full_services: BTreeSet::new(),
             link: PhantomData,
         }
     }
@@ -127,31 +135,31 @@ impl<Q> Coordinator<Q> {
 impl<Q: AtLeast<FairLoss>> Protocol for Coordinator<Q> {
     type Offers = Sagas;
     type Needs = Link<Message, Q>;
-    type Timer = Unanswered;
-    type Disk = Log;
+    type Timer = RetryTimer;
+    type Disk = SagaLog;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => self.on_boot(boot, fx),
             Event::Request(Begin) => self.begin(fx),
-            Event::Indication(Arrival { from, msg }) => self.on_answer(from, msg, fx),
-            Event::Timer(Unanswered(saga)) => self.ask(saga, fx),
+            Event::Indication(Arrival { from, msg }) => self.on_response(from, msg, fx),
+            Event::Timer(RetryTimer(saga)) => self.send_request(saga, fx),
         }
     }
 }
 
 impl<Q: AtLeast<FairLoss>> Coordinator<Q> {
-    fn on_boot(&mut self, boot: Boot<Log>, fx: &mut impl Effects<Self>) {
+    fn on_boot(&mut self, boot: Boot<SagaLog>, fx: &mut impl Effects<Self>) {
         self.incarnation = boot.incarnation;
         self.log = boot.disk;
-        // It may have crashed between a write and saying so.
-        if let Some((saga, outcome)) = self.log.last {
-            fx.indicate(Progress::Ended(saga, outcome));
+        // The coordinator may have crashed after logging the outcome but before indicating it.
+        if let Some((saga, outcome)) = self.log.last_ended {
+            fx.indicate(SagaEvent::Ended(saga, outcome));
         }
-        let open: Vec<SagaId> = self.log.open.keys().copied().collect();
-        for saga in open {
-            self.say_begun(saga, fx);
-            self.ask(saga, fx);
+        let in_progress: Vec<SagaId> = self.log.in_progress.keys().copied().collect();
+        for saga in in_progress {
+            self.indicate_begun(saga, fx);
+            self.send_request(saga, fx);
         }
     }
 
@@ -159,81 +167,84 @@ impl<Q: AtLeast<FairLoss>> Coordinator<Q> {
         let saga = SagaId {
             coordinator: fx.me(),
             incarnation: self.incarnation,
-            number: self.next,
+            seq: self.next_number,
         };
-        self.next += 1;
-        self.write(Entry::Reached(saga, Stage::Does(NodeId(1))), fx);
-        self.say_begun(saga, fx);
-        if self.full.is_empty() {
-            self.ask(saga, fx);
+        self.next_number += 1;
+        self.persist(SagaLogRecord::Reached(saga, SagaStage::Does(NodeId(1))), fx);
+        self.indicate_begun(saga, fx);
+        if self.full_services.is_empty() {
+            self.send_request(saga, fx);
         } else {
-            self.end(saga, Outcome::Abort, fx);
+            self.end(saga, TransactionOutcome::Abort, fx);
         }
     }
 
-    fn say_begun(&self, saga: SagaId, fx: &mut impl Effects<Self>) {
+    fn indicate_begun(&self, saga: SagaId, fx: &mut impl Effects<Self>) {
         let steps = self.settings.services;
-        fx.indicate(Progress::Begun { saga, steps });
+        fx.indicate(SagaEvent::Begun { saga, steps });
     }
 
-    /// Asks the service whose turn it is, until it has answered.
-    fn ask(&self, saga: SagaId, fx: &mut impl Effects<Self>) {
-        match self.log.open.get(&saga) {
-            Some(Stage::Does(service)) => fx.send(*service, Message::Do(saga)),
-            Some(Stage::Compensates(service)) => fx.send(*service, Message::Compensate(saga)),
+    /// Sends the request for the saga's current step, and arms the retry timer.
+    fn send_request(&self, saga: SagaId, fx: &mut impl Effects<Self>) {
+        match self.log.in_progress.get(&saga) {
+            Some(SagaStage::Does(service)) => fx.send(*service, Message::Do(saga)),
+            Some(SagaStage::Compensates(service)) => fx.send(*service, Message::Compensate(saga)),
             None => return,
         }
-        fx.arm(Unanswered(saga), self.settings.retry);
+        fx.arm(RetryTimer(saga), self.settings.retry_interval);
     }
 
-    fn on_answer(&mut self, from: NodeId, msg: Message, fx: &mut impl Effects<Self>) {
+    fn on_response(&mut self, from: NodeId, msg: Message, fx: &mut impl Effects<Self>) {
         let saga = match msg {
             Message::Done(saga) | Message::Refused(saga) | Message::Compensated(saga) => saga,
-            Message::Room(has_room) => {
-                if has_room {
-                    self.full.remove(&from);
+            Message::Room(has_capacity) => {
+                if has_capacity {
+                    self.full_services.remove(&from);
                 } else {
-                    self.full.insert(from);
+                    self.full_services.insert(from);
                 }
                 return;
             }
             Message::Do(_) | Message::Compensate(_) => return fx.mark("saga_message_refused"),
         };
-        let before = || (from.0 > 1).then(|| Stage::Compensates(NodeId(from.0 - 1)));
-        let (next, outcome) = match (self.log.open.get(&saga), msg) {
-            (Some(Stage::Does(asked)), Message::Done(_)) if *asked == from => {
+        let compensate_previous =
+            || (from.0 > 1).then(|| SagaStage::Compensates(NodeId(from.0 - 1)));
+        let (next, outcome) = match (self.log.in_progress.get(&saga), msg) {
+            (Some(SagaStage::Does(service)), Message::Done(_)) if *service == from => {
                 let is_last = from.0 >= self.settings.services;
-                let next = (!is_last).then(|| Stage::Does(NodeId(from.0 + 1)));
-                (next, Outcome::Commit)
+                let next = (!is_last).then(|| SagaStage::Does(NodeId(from.0 + 1)));
+                (next, TransactionOutcome::Commit)
             }
-            (Some(Stage::Does(asked)), Message::Refused(_)) if *asked == from => {
-                (before(), Outcome::Abort)
+            (Some(SagaStage::Does(service)), Message::Refused(_)) if *service == from => {
+                (compensate_previous(), TransactionOutcome::Abort)
             }
-            (Some(Stage::Compensates(asked)), Message::Compensated(_)) if *asked == from => {
-                (before(), Outcome::Abort)
+            (Some(SagaStage::Compensates(service)), Message::Compensated(_))
+                if *service == from =>
+            {
+                (compensate_previous(), TransactionOutcome::Abort)
             }
-            // It has heard that before.
+            // Ignore duplicate and stale responses.
             _ => return,
         };
         if let Some(stage) = next {
-            self.write(Entry::Reached(saga, stage), fx);
-            self.ask(saga, fx);
+            self.persist(SagaLogRecord::Reached(saga, stage), fx);
+            self.send_request(saga, fx);
         } else {
-            fx.disarm(Unanswered(saga));
+            fx.disarm(RetryTimer(saga));
             self.end(saga, outcome, fx);
         }
     }
 
-    fn end(&mut self, saga: SagaId, outcome: Outcome, fx: &mut impl Effects<Self>) {
-        self.write(Entry::Ended(saga, outcome), fx);
-        fx.indicate(Progress::Ended(saga, outcome));
+    fn end(&mut self, saga: SagaId, outcome: TransactionOutcome, fx: &mut impl Effects<Self>) {
+        self.persist(SagaLogRecord::Ended(saga, outcome), fx);
+        fx.indicate(SagaEvent::Ended(saga, outcome));
     }
 
-    /// Changes what is on the disk, and the same in memory.
-    fn write(&mut self, entry: Entry, fx: &mut impl Effects<Self>) {
-        self.log.apply(entry);
+    /// Applies a record to the in-memory log and persists it.
+    fn persist(&mut self, record: SagaLogRecord, fx: &mut impl Effects<Self>) {
+        self.log.apply(record);
         if self.settings.bug != Some(Bug::KeepsLogInMemory) {
-            fx.persist(entry);
+            fx.persist(record);
         }
     }
 }

@@ -1,24 +1,24 @@
-//! What coordinators and services say to each other.
+//! Messages between saga coordinators and services.
 
 use core::fmt;
 
 use abstractions::saga::SagaId;
 use serde::{Deserialize, Serialize};
 
-/// A question of a coordinator, or the answer of a service.
+/// A request from a coordinator, or a response or report from a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message {
-    /// To a service: do your step.
+    /// Requests that the service execute its step.
     Do(SagaId),
-    /// To a service: take back your step.
+    /// Requests that the service compensate its step.
     Compensate(SagaId),
-    /// To a coordinator: my step is done.
+    /// Response: the service has executed its step.
     Done(SagaId),
-    /// To a coordinator: I have no room for it.
+    /// Response: the service rejected the step because it has no spare capacity.
     Refused(SagaId),
-    /// To a coordinator: my step is taken back.
+    /// Response: the service has compensated its step.
     Compensated(SagaId),
-    /// To all coordinators: do I have room?
+    /// Periodic report to all coordinators: whether the service has spare capacity.
     Room(bool),
 }
 
@@ -30,7 +30,7 @@ impl fmt::Display for Message {
             Message::Done(saga) => write!(f, "Done{{{saga}}}"),
             Message::Refused(saga) => write!(f, "Refused{{{saga}}}"),
             Message::Compensated(saga) => write!(f, "Compensated{{{saga}}}"),
-            Message::Room(has_room) => write!(f, "Room{{{has_room}}}"),
+            Message::Room(has_capacity) => write!(f, "Room{{{has_capacity}}}"),
         }
     }
 }

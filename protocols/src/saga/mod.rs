@@ -1,10 +1,15 @@
-//! Sagas: a transaction of several steps, each at another service, that takes back what it has done if one of them is refused.
+//! Sagas: transactions that consist of steps at different services, and that undo the completed steps if one is
+//! rejected.
 //!
-//! Source: Garcia-Molina and Salem 1987 ("Sagas"). A step is a transaction of its service alone, and everybody sees it as soon as it is
-//! done. If a service refuses its step, those before it are *compensated*, in reverse order. So in the end all steps have their effect, or
-//! none has. Without failures a saga costs 2 messages a step.
-//! Unlike in [atomic commit](crate::atomic_commit) nobody locks anything for others: while a coordinator is down its sagas stand still, and
-//! all others go on. The price is isolation: they see what may be taken back.
+//! Source: Garcia-Molina and Salem 1987 ("Sagas").
+//!
+//! Each step is a local transaction at one service, and is visible as soon as it completes. If a service rejects its
+//! step, the earlier steps are *compensated* in reverse order. Eventually either all steps take effect or none does.
+//! Without failures, a saga costs 2 messages per step.
+//!
+//! Unlike [atomic commit](crate::atomic_commit), a saga holds no locks across services. While a coordinator is down,
+//! only its own sagas are blocked. The price is a lack of isolation: other sagas can observe steps that are later
+//! compensated.
 
 mod bug;
 mod coordinator;
@@ -15,6 +20,8 @@ mod tests;
 
 pub use abstractions::saga::*;
 pub use bug::Bug;
-pub use coordinator::{Coordinator, CoordinatorSettings, Entry, Log, Stage, Unanswered};
+pub use coordinator::{
+    Coordinator, CoordinatorSettings, RetryTimer, SagaLog, SagaLogRecord, SagaStage,
+};
 pub use message::Message;
-pub use service::{Service, ServiceSettings, Step, StepLog, Stepped, Tells};
+pub use service::{ReportTimer, SagaService, ServiceSettings, StepLog, StepRecord, StepStatus};

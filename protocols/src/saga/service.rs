@@ -1,103 +1,110 @@
-//! A service: it does its step of each saga, if it has room, and takes it back if it has to.
+//! A saga participant. The service executes one step of each saga if it has capacity, and compensates the step on
+//! request.
 //!
-//! Source: Garcia-Molina and Salem 1987. Needs fair-loss links. Cost: a write and an answer a question. Model: crash-recovery.
-//! It knows all sagas that it has answered: questions come again, and an old one may come late. Without that a step could be done
-//! after the saga has ended, for there is room again by then.
-//! Where it fails: if it compensates a step each time that it is asked to, there seems to be more room than there is.
+//! Source: Garcia-Molina and Salem 1987.
+//!
+//! * Requires fair-loss links.
+//! * Cost: one disk write and one response per request.
+//! * Fault model: crash-recovery.
+//! * Limitations: if compensation is not idempotent, duplicate requests free capacity that is still in use.
+//!
+//! The service records the result for every saga, because requests can be duplicated and delayed. Otherwise, a late
+//! duplicate could execute a step after its saga has aborted, once capacity is available again.
 
 use alloc::collections::BTreeMap;
 use core::fmt;
 use core::marker::PhantomData;
 
-use abstractions::saga::{Progress, SagaId, Sagas};
+use abstractions::saga::{SagaEvent, SagaId, Sagas};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
 use super::bug::Bug;
 use super::message::Message;
-use crate::messaging::Telling;
+use crate::messaging::IndicationOnly;
 
-/// The settings of a service.
+/// Service settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ServiceSettings {
-    /// For how many sagas it has room; `None`: for all.
+    /// Maximum number of completed, uncompensated steps. `None` means unlimited.
     pub capacity: Option<u32>,
-    /// It does every step, and tells so often whether it has room: coordinators go by that. `None`: it refuses steps itself.
-    pub tells: Option<Span>,
-    /// A mistake, if it is to make one.
+    /// Interval between capacity reports. If set, the service accepts every step, and coordinators use the reports for
+    /// admission control. If `None`, the service rejects steps itself.
+    pub report_interval: Option<SimDuration>,
+    /// Deliberate bug to enable, if any.
     pub bug: Option<Bug>,
 }
 
-/// What has become of a step.
+/// The status of a step at one service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Step {
-    /// It takes room.
+pub enum StepStatus {
+    /// The step was executed, and uses one unit of capacity.
     Done,
-    /// There was no room for it.
+    /// The step was rejected for lack of capacity.
     Refused,
-    /// It takes none any more.
+    /// The step was undone, and its capacity is free again.
     Compensated,
 }
 
-/// The steps of a service, on its disk and in its memory.
+/// The status of all steps at a service. The service keeps it on disk, with a copy in memory.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct StepLog {
-    steps: BTreeMap<SagaId, Step>,
-    /// How much room is taken.
-    taken: u32,
-    last: Option<Stepped>,
+    steps: BTreeMap<SagaId, StepStatus>,
+    /// Units of capacity in use.
+    used_capacity: u32,
+    last: Option<StepRecord>,
 }
 
-/// What a service writes: this has become of its step of a saga.
+/// A record in the step log: the new status of a saga's step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Stepped(pub SagaId, pub Step);
+pub struct StepRecord(pub SagaId, pub StepStatus);
 
-impl fmt::Display for Stepped {
+impl fmt::Display for StepRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {:?}", self.0, self.1)
     }
 }
 
 impl Disk for StepLog {
-    type Write = Stepped;
+    type Write = StepRecord;
 
-    fn apply(&mut self, stepped: Stepped) {
-        let Stepped(saga, step) = stepped;
-        match step {
-            Step::Done => self.taken += 1,
-            Step::Refused => (),
-            Step::Compensated => self.taken = self.taken.saturating_sub(1),
+    fn apply(&mut self, record: StepRecord) {
+        let StepRecord(saga, status) = record;
+        match status {
+            StepStatus::Done => self.used_capacity += 1,
+            StepStatus::Refused => (),
+            StepStatus::Compensated => self.used_capacity = self.used_capacity.saturating_sub(1),
         }
-        self.steps.insert(saga, step);
-        self.last = Some(stepped);
+        self.steps.insert(saga, status);
+        self.last = Some(record);
     }
 }
 
-/// The timer: it is time to tell whether there is room.
+/// The timer for periodic capacity reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Tells;
+pub struct ReportTimer;
 
-impl fmt::Display for Tells {
+impl fmt::Display for ReportTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("tells")
     }
 }
 
-/// A process that does one step of each saga, over links `Q`.
+/// A process that executes one step of each saga, over links `Q`.
 ///
-/// It marks `saga_message_refused` for what is not for it, and tells how much room is `taken`.
+/// Marks `saga_message_refused` when it drops an invalid request. The gauge `taken` reports the capacity in use.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Service<Q> {
+pub struct SagaService<Q> {
     settings: ServiceSettings,
     log: StepLog,
     link: PhantomData<fn() -> Q>,
 }
 
-impl<Q> Service<Q> {
-    /// A service that has done nothing.
+impl<Q> SagaService<Q> {
+    /// Creates a service with an empty log.
     #[must_use]
     pub fn new(settings: ServiceSettings) -> Self {
-        Service {
+        SagaService {
             settings,
             log: StepLog::default(),
             link: PhantomData,
@@ -105,37 +112,37 @@ impl<Q> Service<Q> {
     }
 }
 
-impl<Q: AtLeast<FairLoss>> Protocol for Service<Q> {
-    type Offers = Telling<Sagas>;
+impl<Q: AtLeast<FairLoss>> Protocol for SagaService<Q> {
+    type Offers = IndicationOnly<Sagas>;
     type Needs = Link<Message, Q>;
-    type Timer = Tells;
+    type Timer = ReportTimer;
     type Disk = StepLog;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => {
                 self.log = boot.disk;
-                // It may have crashed between the write and saying so.
+                // The service may have crashed after logging the step but before indicating it.
                 if let Some(last) = self.log.last {
-                    Self::tell(last, fx);
+                    Self::indicate_progress(last, fx);
                 }
-                self.tell_room(fx);
+                self.report_capacity(fx);
             }
             Event::Request(never) => match never {},
-            // That is for coordinators.
+            // Capacity reports from other services are meant for coordinators.
             Event::Indication(Arrival {
                 msg: Message::Room(_),
                 ..
             }) => (),
-            Event::Indication(Arrival { from, msg }) => self.on_question(from, msg, fx),
-            Event::Timer(Tells) => self.tell_room(fx),
+            Event::Indication(Arrival { from, msg }) => self.on_request(from, msg, fx),
+            Event::Timer(ReportTimer) => self.report_capacity(fx),
         }
     }
 }
 
-impl<Q: AtLeast<FairLoss>> Service<Q> {
-    fn on_question(&mut self, from: NodeId, msg: Message, fx: &mut impl Effects<Self>) {
-        let (saga, step) = match msg {
+impl<Q: AtLeast<FairLoss>> SagaService<Q> {
+    fn on_request(&mut self, from: NodeId, msg: Message, fx: &mut impl Effects<Self>) {
+        let (saga, status) = match msg {
             Message::Do(saga) if saga.coordinator == from => {
                 let known = self.log.steps.get(&saga).copied();
                 (saga, known.unwrap_or_else(|| self.try_step(saga, fx)))
@@ -143,57 +150,63 @@ impl<Q: AtLeast<FairLoss>> Service<Q> {
             Message::Compensate(saga) if saga.coordinator == from => {
                 let is_idempotent = self.settings.bug != Some(Bug::CompensatesAgain);
                 match self.log.steps.get(&saga) {
-                    Some(Step::Compensated) if is_idempotent => (),
-                    Some(Step::Done | Step::Compensated) => {
-                        self.write(Stepped(saga, Step::Compensated), fx);
+                    Some(StepStatus::Compensated) if is_idempotent => (),
+                    Some(StepStatus::Done | StepStatus::Compensated) => {
+                        self.persist(StepRecord(saga, StepStatus::Compensated), fx);
                     }
-                    // No coordinator asks for that.
-                    Some(Step::Refused) | None => return fx.mark("saga_message_refused"),
+                    // A correct coordinator never compensates a step that was not executed.
+                    Some(StepStatus::Refused) | None => return fx.mark("saga_message_refused"),
                 }
-                (saga, Step::Compensated)
+                (saga, StepStatus::Compensated)
             }
             _ => return fx.mark("saga_message_refused"),
         };
-        let answer = match step {
-            Step::Done => Message::Done(saga),
-            Step::Refused => Message::Refused(saga),
-            Step::Compensated => Message::Compensated(saga),
+        let response = match status {
+            StepStatus::Done => Message::Done(saga),
+            StepStatus::Refused => Message::Refused(saga),
+            StepStatus::Compensated => Message::Compensated(saga),
         };
-        fx.send(from, answer);
+        fx.send(from, response);
     }
 
-    fn has_room(&self) -> bool {
-        let taken = self.log.taken;
-        self.settings.capacity.is_none_or(|room| taken < room)
+    fn has_capacity(&self) -> bool {
+        let used = self.log.used_capacity;
+        self.settings
+            .capacity
+            .is_none_or(|capacity| used < capacity)
     }
 
-    fn tell_room(&self, fx: &mut impl Effects<Self>) {
-        if let Some(time) = self.settings.tells {
-            fx.send(Group::Others, Message::Room(self.has_room()));
-            fx.arm(Tells, time);
+    fn report_capacity(&self, fx: &mut impl Effects<Self>) {
+        if let Some(interval) = self.settings.report_interval {
+            fx.send(Group::Others, Message::Room(self.has_capacity()));
+            fx.arm(ReportTimer, interval);
         }
     }
 
-    fn try_step(&mut self, saga: SagaId, fx: &mut impl Effects<Self>) -> Step {
-        let is_done = self.settings.tells.is_some() || self.has_room();
-        let step = if is_done { Step::Done } else { Step::Refused };
-        self.write(Stepped(saga, step), fx);
-        step
+    fn try_step(&mut self, saga: SagaId, fx: &mut impl Effects<Self>) -> StepStatus {
+        let is_done = self.settings.report_interval.is_some() || self.has_capacity();
+        let status = if is_done {
+            StepStatus::Done
+        } else {
+            StepStatus::Refused
+        };
+        self.persist(StepRecord(saga, status), fx);
+        status
     }
 
-    /// Changes what is on the disk, and the same in memory, and says so.
-    fn write(&mut self, stepped: Stepped, fx: &mut impl Effects<Self>) {
-        self.log.apply(stepped);
-        fx.persist(stepped);
-        fx.level("taken", self.log.taken.into());
-        Self::tell(stepped, fx);
+    /// Applies a record to the in-memory log, persists it, and notifies the layer above.
+    fn persist(&mut self, record: StepRecord, fx: &mut impl Effects<Self>) {
+        self.log.apply(record);
+        fx.persist(record);
+        fx.gauge("taken", self.log.used_capacity.into());
+        Self::indicate_progress(record, fx);
     }
 
-    fn tell(Stepped(saga, step): Stepped, fx: &mut impl Effects<Self>) {
-        fx.indicate(match step {
-            Step::Done => Progress::Done(saga),
-            Step::Refused => Progress::Refused(saga),
-            Step::Compensated => Progress::Compensated(saga),
+    fn indicate_progress(StepRecord(saga, status): StepRecord, fx: &mut impl Effects<Self>) {
+        fx.indicate(match status {
+            StepStatus::Done => SagaEvent::Done(saga),
+            StepStatus::Refused => SagaEvent::Refused(saga),
+            StepStatus::Compensated => SagaEvent::Compensated(saga),
         });
     }
 }

@@ -1,7 +1,8 @@
-//! A run that is handed over: one file with all that another computer needs to look at it and to do it again.
+//! Run bundles: single files with everything needed to inspect and reproduce a run on another machine.
 //!
-//! It is a ZIP archive, so everybody can open it. Inside is the run folder, without what belongs to a machine, and what the scenario
-//! names stands in `files/`. Whoever reads it has it unpacked below the folder of all runs: from there it is a run like any other.
+//! A bundle is a standard ZIP archive. It contains the run directory without machine-specific data, and the files that
+//! the scenario references under `files/`. Opening a bundle extracts it under the runs root, where it behaves like any
+//! other run directory.
 
 mod zip;
 
@@ -11,51 +12,51 @@ use std::path::{Component, Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::folder::{REPORT, RESOLVED, RESULT, at, put};
 use crate::format::{Scenario, Sources};
 use crate::reader::words::shown;
+use crate::run_directory::{REPORT, RESOLVED, RESULT, at, put};
 use zip::Entry;
 
-/// Where bundles are unpacked, below the folder of all runs.
-const UNPACKED: &str = "bundles";
-/// What there may be in a run folder besides, and goes along.
-const ALSO: [&str; 2] = ["trace.bin", "metrics.csv"];
+/// Subdirectory of the runs root into which bundles are extracted.
+const BUNDLES_DIRECTORY: &str = "bundles";
+/// Optional files of a run directory that are included if present.
+const OPTIONAL_FILES: [&str; 2] = ["trace.bin", "metrics.csv"];
 /// Maximum number of components in an entry's path. Two bytes of a path can create a directory, which occupies a disk block.
 const PATH_DEPTH_MAX: usize = 8;
-/// The name of the file that says who wrote a bundle.
+/// File name of the bundle manifest.
 pub const VERSIONS: &str = crate::reader::file::BUNDLE_MANIFEST;
 
-/// Who wrote a bundle.
+/// The bundle manifest, which records the versions that created the bundle.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Versions {
-    /// The version of the program.
+    /// Stormglass version.
     pub program: String,
-    /// That of the meaning of a run: for one, a scenario and a seed give the same run.
+    /// Version of the simulation semantics. Within one version, a scenario and a seed always produce the same run.
     pub model: u32,
 }
 
-/// The versions with which the run in an unpacked folder was handed over.
+/// Reads the manifest of an extracted bundle.
 #[must_use]
-pub fn versions_of(folder: &Path) -> Option<Versions> {
-    serde_json::from_slice(&fs::read(folder.join(VERSIONS)).ok()?).ok()
+pub fn versions_of(directory: &Path) -> Option<Versions> {
+    serde_json::from_slice(&fs::read(directory.join(VERSIONS)).ok()?).ok()
 }
 
-/// Is there a recording of a real run in this folder?
+/// Returns whether the directory contains a recording of a real run.
 #[must_use]
-pub fn has_recordings(folder: &Path) -> bool {
-    names_in(folder).is_ok_and(|names| names.iter().any(|name| is_recording(name)))
+pub fn has_recordings(directory: &Path) -> bool {
+    sorted_file_names(directory).is_ok_and(|names| names.iter().any(|name| is_recording(name)))
 }
 
 fn is_recording(name: &str) -> bool {
     Path::new(name)
         .extension()
-        .is_some_and(|ending| ending == "recording")
+        .is_some_and(|extension| extension == "recording")
 }
 
-/// The names in a folder, in their order.
-fn names_in(folder: &Path) -> io::Result<Vec<String>> {
-    #[expect(clippy::disallowed_methods, reason = "what is found is sorted below")]
-    let entries: io::Result<Vec<_>> = fs::read_dir(folder)?.collect();
+/// Returns the sorted file names in a directory.
+fn sorted_file_names(directory: &Path) -> io::Result<Vec<String>> {
+    #[expect(clippy::disallowed_methods, reason = "the entries are sorted below")]
+    let entries: io::Result<Vec<_>> = fs::read_dir(directory)?.collect();
     let names = entries?
         .into_iter()
         .map(|entry| entry.file_name().into_string());
@@ -64,42 +65,42 @@ fn names_in(folder: &Path) -> io::Result<Vec<String>> {
     Ok(names)
 }
 
-/// The bundle of the run in a folder. `again` is the command that repeats it from there.
+/// Packs a run directory into a bundle. `reproduce_command` is the command that reproduces the run from the bundle.
 ///
 /// # Errors
-/// If something cannot be read, or is too large; the path is in the text.
+/// Fails if a file cannot be read or the run is too large. The error message includes the path.
 pub fn pack(
-    folder: &Path,
+    directory: &Path,
     scenario: &Scenario,
     sources: &Sources,
-    again: &str,
+    reproduce_command: &str,
     versions: &Versions,
 ) -> io::Result<Vec<u8>> {
-    let (text, files) = scenario.with_its_files(sources)?;
-    // The first name tells whose archive it is.
+    let (text, files) = scenario.resolved_with_files(sources)?;
+    // The manifest comes first, so that it identifies the archive.
     let mut entries: Vec<Entry> = vec![
         (VERSIONS.to_owned(), serde_json::to_vec(versions)?),
         (RESOLVED.to_owned(), text.into_bytes()),
     ];
-    // The command of whoever ran it names a file that others do not have.
-    let mut result: serde_json::Value = serde_json::from_slice(&read(&folder.join(RESULT))?)?;
+    // The original command refers to a file that the recipient does not have.
+    let mut result: serde_json::Value = serde_json::from_slice(&read(&directory.join(RESULT))?)?;
     if !result.is_object() {
-        let why = io::Error::other("this is no result of a run");
-        return Err(at(&folder.join(RESULT), &why));
+        let reason = io::Error::other("not a valid run result");
+        return Err(at(&directory.join(RESULT), &reason));
     }
-    let before = result["again"].as_str().unwrap_or_default().to_owned();
-    result["again"] = again.into();
+    let original_command = result["again"].as_str().unwrap_or_default().to_owned();
+    result["again"] = reproduce_command.into();
     let result = format!("{}\n", serde_json::to_string_pretty(&result)?);
     entries.push((RESULT.to_owned(), result.into_bytes()));
-    let mut report = String::from_utf8_lossy(&read(&folder.join(REPORT))?).into_owned();
-    if !before.is_empty() {
-        report = report.replace(&before, again);
+    let mut report = String::from_utf8_lossy(&read(&directory.join(REPORT))?).into_owned();
+    if !original_command.is_empty() {
+        report = report.replace(&original_command, reproduce_command);
     }
     entries.push((REPORT.to_owned(), report.into_bytes()));
-    let names = names_in(folder)?.into_iter();
-    let names = names.filter(|name| ALSO.contains(&name.as_str()) || is_recording(name));
+    let names = sorted_file_names(directory)?.into_iter();
+    let names = names.filter(|name| OPTIONAL_FILES.contains(&name.as_str()) || is_recording(name));
     for name in names {
-        let content = read(&folder.join(&name))?;
+        let content = read(&directory.join(&name))?;
         entries.push((name, content));
     }
     entries.extend(files);
@@ -109,8 +110,11 @@ pub fn pack(
         .sum::<usize>()
         > zip::CONTENT_MAX
     {
-        let why = "a run of more than 1 GiB is not handed over (`--trace messages` or `--trace-limit 512MiB` records less)";
-        return Err(io::Error::other(format!("{}: {why}", folder.display())));
+        let reason = "cannot bundle a run larger than 1 GiB (`--trace messages` or `--trace-limit 512MiB` records less)";
+        return Err(io::Error::other(format!(
+            "{}: {reason}",
+            directory.display()
+        )));
     }
     Ok(zip::write(&entries))
 }
@@ -119,39 +123,39 @@ fn read(path: &Path) -> io::Result<Vec<u8>> {
     fs::read(path).map_err(|error| at(path, &error))
 }
 
-/// Is this a bundle, and no folder, trace or scenario?
+/// Returns whether `path` is a bundle rather than a directory, trace or scenario.
 #[must_use]
 pub fn is_bundle(path: &Path) -> bool {
-    path.extension().is_some_and(|ending| ending == "zip") && path.is_file()
+    path.extension().is_some_and(|extension| extension == "zip") && path.is_file()
 }
 
-/// Unpacks a bundle below the folder of all runs, and tells where. The same bundle has the same place.
+/// Extracts a bundle under the runs root and returns its directory. The same bundle always maps to the same directory.
 ///
 /// # Errors
-/// If it cannot be read, or is no bundle; the path is in the text.
+/// Fails if the file cannot be read or is not a bundle. The error message includes the path.
 pub fn unpack(root: &Path, path: &Path) -> io::Result<PathBuf> {
     // The slack is for the archive's headers.
     if fs::metadata(path).is_ok_and(|file| file.len() > 2 * zip::CONTENT_MAX as u64) {
-        let why = "too large for a bundle, which holds at most 1 GiB";
-        return Err(at(path, &io::Error::other(why)));
+        let reason = "too large for a bundle, which holds at most 1 GiB";
+        return Err(at(path, &io::Error::other(reason)));
     }
     let bytes = read(path)?;
     let stem = path.file_stem().unwrap_or_default().to_string_lossy();
     let name = format!("{stem}-{:08x}", crc32fast::hash(&bytes));
-    let folder = root.join(UNPACKED).join(name);
-    // This is written last.
-    if folder.join(VERSIONS).exists() {
-        return Ok(folder);
+    let directory = root.join(BUNDLES_DIRECTORY).join(name);
+    // The manifest is written last, so its presence means that extraction completed.
+    if directory.join(VERSIONS).exists() {
+        return Ok(directory);
     }
-    let mut entries = parse(&bytes).map_err(|why| at(path, &io::Error::other(why)))?;
+    let mut entries = parse(&bytes).map_err(|reason| at(path, &io::Error::other(reason)))?;
     entries.sort_by_key(|(name, _)| name == VERSIONS);
     for (name, content) in entries {
-        let file = folder.join(name);
-        let parent = file.parent().unwrap_or(&folder);
+        let file = directory.join(name);
+        let parent = file.parent().unwrap_or(&directory);
         fs::create_dir_all(parent).map_err(|error| at(parent, &error))?;
         put(&file, &content)?;
     }
-    Ok(folder)
+    Ok(directory)
 }
 
 /// Decompresses a bundle in memory and checks that its files are safe to extract.
@@ -161,13 +165,13 @@ fn parse(bytes: &[u8]) -> Result<Vec<Entry>, String> {
     entries.retain(|(name, _)| !name.ends_with('/'));
     let has = |name: &str| entries.iter().any(|(known, _)| known == name);
     if ![VERSIONS, RESOLVED, RESULT, REPORT].into_iter().all(has) {
-        let why = "this archive holds no run (`stormglass bundle` makes one that does)";
-        return Err(why.to_owned());
+        let reason = "this archive does not contain a run (create one with `stormglass bundle`)";
+        return Err(reason.to_owned());
     }
     for (name, _) in &entries {
-        if !is_inside(name) {
+        if !is_safe_path(name) {
             return Err(format!(
-                "`{}` would be written elsewhere",
+                "`{}` would be extracted outside the target directory",
                 name.escape_debug()
             ));
         }
@@ -187,8 +191,8 @@ pub fn parse_for_fuzzing(bytes: &[u8]) -> Result<Vec<Entry>, String> {
     parse(bytes)
 }
 
-/// Names a file in the folder itself or one below it.
-fn is_inside(name: &str) -> bool {
+/// Returns whether `name` is a relative path that stays inside the extraction directory.
+fn is_safe_path(name: &str) -> bool {
     let is_plain = |part: Component<'_>| matches!(part, Component::Normal(_));
     !name.is_empty()
         && !name.contains(['\\', ':', '\0'])
@@ -200,11 +204,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_is_written_elsewhere() {
+    fn path_traversal_is_rejected() {
         for name in ["", "/etc/passwd", "../x", "a/../../x", "..\\x", "C:x"] {
-            assert!(!is_inside(name), "{name}");
+            assert!(!is_safe_path(name), "{name}");
         }
-        assert!(is_inside("files/0123-ring.graphml"));
+        assert!(is_safe_path("files/0123-ring.graphml"));
     }
 
     #[test]

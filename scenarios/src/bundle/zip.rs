@@ -1,98 +1,98 @@
-//! ZIP archives, as far as bundles need them: files with names and contents, compressed, no larger than 4 GiB.
+//! A minimal ZIP reader and writer for bundles. Supports named, deflate-compressed files in archives of up to 4 GiB.
 //!
-//! Source: PKWARE, *APPNOTE.TXT*, 4.3. The same files give the same bytes: times are left out.
+//! Source: PKWARE, *APPNOTE.TXT*, 4.3. Timestamps are fixed, so the same files always produce the same bytes.
 
 use std::fmt;
 
 use miniz_oxide::deflate::compress_to_vec;
 use miniz_oxide::inflate::decompress_to_vec_with_limit;
 
-/// A file in an archive: its name, with `/` between folders, and its content.
+/// An archive entry: its `/`-separated path and its contents.
 pub type Entry = (String, Vec<u8>);
 
-/// More than this, in bytes, no archive may hold: a small file could claim to be a large one.
+/// Maximum total uncompressed size in bytes. The limit protects against ZIP bombs.
 pub const CONTENT_MAX: usize = 1 << 30;
 
-const LOCAL: u32 = 0x0403_4b50;
-const CENTRAL: u32 = 0x0201_4b50;
-const END: u32 = 0x0605_4b50;
-const END_LENGTH: usize = 22;
-/// The version that a reader needs for compressed files.
+const LOCAL_HEADER_SIGNATURE: u32 = 0x0403_4b50;
+const CENTRAL_HEADER_SIGNATURE: u32 = 0x0201_4b50;
+const EOCD_SIGNATURE: u32 = 0x0605_4b50;
+const EOCD_LENGTH: usize = 22;
+/// The "version needed to extract" for deflate (2.0).
 const VERSION: u16 = 20;
-/// Names are UTF-8.
+/// General-purpose flag that marks file names as UTF-8.
 const UTF8: u16 = 1 << 11;
 const DEFLATED: u16 = 8;
-/// 1980-01-01, before which there is no date.
+/// 1980-01-01, the earliest date that ZIP can represent.
 const DATE: u16 = 1 << 5 | 1;
-/// How hard to compress, from 0 to 10.
-const EFFORT: u8 = 6;
+/// Compression level, from 0 to 10.
+const COMPRESSION_LEVEL: u8 = 6;
 
-/// Why an archive cannot be read.
+/// An error from reading a ZIP archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ZipError {
-    /// It is none.
-    NoArchive,
-    /// It is one, and not as we write them, or damaged.
-    Damaged,
-    /// It holds more than [`CONTENT_MAX`].
+    /// The data is not a ZIP archive.
+    NotAnArchive,
+    /// The archive is corrupted or uses unsupported features.
+    Corrupted,
+    /// The uncompressed size exceeds [`CONTENT_MAX`].
     TooLarge,
 }
 
 impl fmt::Display for ZipError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            ZipError::NoArchive => "this is no ZIP archive",
-            ZipError::Damaged => "this archive is damaged, or was not written by Stormglass",
-            ZipError::TooLarge => "this archive holds more than 1 GiB",
+            ZipError::NotAnArchive => "not a ZIP archive",
+            ZipError::Corrupted => "this archive is corrupt, or was not written by Stormglass",
+            ZipError::TooLarge => "the archive contents exceed 1 GiB",
         })
     }
 }
 
-/// Puts files into an archive.
+/// Builds an archive from `entries`.
 ///
 /// # Panics
-/// If they are larger than [`CONTENT_MAX`], or more than 65,535.
+/// Panics if the total size exceeds [`CONTENT_MAX`] or there are more than 65,535 entries.
 #[must_use]
 pub fn write(entries: &[Entry]) -> Vec<u8> {
     let total: usize = entries.iter().map(|(_, content)| content.len()).sum();
-    assert!(total <= CONTENT_MAX, "whoever writes has checked the size");
-    let (mut all, mut index) = (Vec::new(), Vec::new());
+    assert!(total <= CONTENT_MAX, "the caller checked the size");
+    let (mut all, mut central_directory) = (Vec::new(), Vec::new());
     for (name, content) in entries {
-        let packed = compress_to_vec(content, EFFORT);
-        // What the entry and its place in the index have in common.
-        let mut about = Vec::new();
+        let packed = compress_to_vec(content, COMPRESSION_LEVEL);
+        // Fields shared by the local file header and the central directory entry.
+        let mut shared_fields = Vec::new();
         for short in [VERSION, UTF8, DEFLATED, 0, DATE] {
-            about.extend(short.to_le_bytes());
+            shared_fields.extend(short.to_le_bytes());
         }
         let lengths = [packed.len(), content.len()].map(short);
         for long in [crc32fast::hash(content), lengths[0], lengths[1]] {
-            about.extend(long.to_le_bytes());
+            shared_fields.extend(long.to_le_bytes());
         }
         let name_length = u16::try_from(name.len()).expect("a short name");
-        about.extend(name_length.to_le_bytes());
-        about.extend([0; 2]);
+        shared_fields.extend(name_length.to_le_bytes());
+        shared_fields.extend([0; 2]);
 
-        index.extend(CENTRAL.to_le_bytes());
-        index.extend(VERSION.to_le_bytes());
-        index.extend(&about);
-        index.extend([0; 10]);
-        index.extend(short(all.len()).to_le_bytes());
-        index.extend(name.as_bytes());
+        central_directory.extend(CENTRAL_HEADER_SIGNATURE.to_le_bytes());
+        central_directory.extend(VERSION.to_le_bytes());
+        central_directory.extend(&shared_fields);
+        central_directory.extend([0; 10]);
+        central_directory.extend(short(all.len()).to_le_bytes());
+        central_directory.extend(name.as_bytes());
 
-        all.extend(LOCAL.to_le_bytes());
-        all.extend(about);
+        all.extend(LOCAL_HEADER_SIGNATURE.to_le_bytes());
+        all.extend(shared_fields);
         all.extend(name.as_bytes());
         all.extend(packed);
     }
     let count = u16::try_from(entries.len()).expect("few files");
-    let place = all.len();
-    all.extend(&index);
-    all.extend(END.to_le_bytes());
+    let offset = all.len();
+    all.extend(&central_directory);
+    all.extend(EOCD_SIGNATURE.to_le_bytes());
     all.extend([0; 4]);
     all.extend(count.to_le_bytes());
     all.extend(count.to_le_bytes());
-    all.extend(short(index.len()).to_le_bytes());
-    all.extend(short(place).to_le_bytes());
+    all.extend(short(central_directory.len()).to_le_bytes());
+    all.extend(short(offset).to_le_bytes());
     all.extend([0; 2]);
     all
 }
@@ -101,47 +101,48 @@ fn short(length: usize) -> u32 {
     u32::try_from(length).expect("a bundle has less than 4 GiB")
 }
 
-/// The files of an archive, in their order.
+/// Returns the entries of an archive in order.
 ///
 /// # Errors
 /// See [`ZipError`].
 pub fn read(bytes: &[u8]) -> Result<Vec<Entry>, ZipError> {
-    // The end may have a comment behind it, which others add.
-    let last = bytes.len().saturating_sub(END_LENGTH);
+    // Other tools may append a comment after the end-of-central-directory record.
+    let last = bytes.len().saturating_sub(EOCD_LENGTH);
     let first = last.saturating_sub(usize::from(u16::MAX));
     let end = (first..=last)
         .rev()
-        .find(|at| long(bytes, *at) == Some(END))
-        .ok_or(ZipError::NoArchive)?;
-    entries(bytes, end).ok_or(ZipError::Damaged)?
+        .find(|at| long(bytes, *at) == Some(EOCD_SIGNATURE))
+        .ok_or(ZipError::NotAnArchive)?;
+    entries(bytes, end).ok_or(ZipError::Corrupted)?
 }
 
-/// `None` if something points to where nothing is.
+/// Reads the entries listed in the central directory. Returns `None` if the archive is malformed.
 fn entries(bytes: &[u8], end: usize) -> Option<Result<Vec<Entry>, ZipError>> {
-    let count = word(bytes, end + 10)?;
+    let count = read_u16(bytes, end + 10)?;
     let mut at = length(bytes, end + 16)?;
     let (mut all, mut total) = (Vec::new(), 0_usize);
     let mut unclaimed = bytes.len();
     for _ in 0..count {
-        if long(bytes, at)? != CENTRAL {
+        if long(bytes, at)? != CENTRAL_HEADER_SIGNATURE {
             return None;
         }
-        let method = word(bytes, at + 10)?;
-        let sum = long(bytes, at + 16)?;
+        let method = read_u16(bytes, at + 10)?;
+        let checksum = long(bytes, at + 16)?;
         let (packed, size) = (length(bytes, at + 20)?, length(bytes, at + 24)?);
-        let [name, extra, comment] = [28, 30, 32].map(|place| word(bytes, at + place));
+        let [name, extra, comment] = [28, 30, 32].map(|offset| read_u16(bytes, at + offset));
         let (name, extra, comment) = (name?.into(), usize::from(extra?), usize::from(comment?));
         let local = length(bytes, at + 42)?;
-        let name_text = String::from_utf8(part(bytes, at + 46, name)?.to_vec()).ok()?;
+        let name_text = String::from_utf8(slice_at(bytes, at + 46, name)?.to_vec()).ok()?;
         at += 46 + name + extra + comment;
 
         total = total.saturating_add(size);
         if total > CONTENT_MAX {
             return Some(Err(ZipError::TooLarge));
         }
-        let head =
-            30 + usize::from(word(bytes, local + 26)?) + usize::from(word(bytes, local + 28)?);
-        let body = part(bytes, local + head, packed)?;
+        let head = 30
+            + usize::from(read_u16(bytes, local + 26)?)
+            + usize::from(read_u16(bytes, local + 28)?);
+        let body = slice_at(bytes, local + head, packed)?;
         // Entries that share their data could make the reader decompress the whole archive once per entry.
         unclaimed = unclaimed.checked_sub(packed)?;
         let content = match method {
@@ -149,7 +150,7 @@ fn entries(bytes: &[u8], end: usize) -> Option<Result<Vec<Entry>, ZipError>> {
             DEFLATED => decompress_to_vec_with_limit(body, size).ok()?,
             _ => return None,
         };
-        if content.len() != size || crc32fast::hash(&content) != sum {
+        if content.len() != size || crc32fast::hash(&content) != checksum {
             return None;
         }
         all.push((name_text, content));
@@ -157,18 +158,18 @@ fn entries(bytes: &[u8], end: usize) -> Option<Result<Vec<Entry>, ZipError>> {
     Some(Ok(all))
 }
 
-fn part(bytes: &[u8], at: usize, length: usize) -> Option<&[u8]> {
+fn slice_at(bytes: &[u8], at: usize, length: usize) -> Option<&[u8]> {
     bytes.get(at..at.checked_add(length)?)
 }
 
-fn word(bytes: &[u8], at: usize) -> Option<u16> {
-    let word = part(bytes, at, 2)?.try_into().ok()?;
+fn read_u16(bytes: &[u8], at: usize) -> Option<u16> {
+    let word = slice_at(bytes, at, 2)?.try_into().ok()?;
     Some(u16::from_le_bytes(word))
 }
 
 fn long(bytes: &[u8], at: usize) -> Option<u32> {
-    let word = part(bytes, at, 4)?.try_into().ok()?;
-    Some(u32::from_le_bytes(word))
+    let read_u16 = slice_at(bytes, at, 4)?.try_into().ok()?;
+    Some(u32::from_le_bytes(read_u16))
 }
 
 fn length(bytes: &[u8], at: usize) -> Option<usize> {
@@ -189,29 +190,29 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_again() {
+    fn archive_round_trips() {
         let (files, bytes) = archive();
         assert_eq!(read(&bytes), Ok(files));
-        assert_eq!(read(b"Scenario()"), Err(ZipError::NoArchive));
-        assert_eq!(read(b""), Err(ZipError::NoArchive));
+        assert_eq!(read(b"Scenario()"), Err(ZipError::NotAnArchive));
+        assert_eq!(read(b""), Err(ZipError::NotAnArchive));
     }
 
     #[test]
-    fn an_archive_that_was_changed_or_cut_is_refused_or_the_same() {
+    fn corruption_never_yields_wrong_contents() {
         let (files, bytes) = archive();
-        for place in 0..bytes.len() {
-            assert!(read(&bytes[..place]).is_err(), "cut at {place}");
+        for offset in 0..bytes.len() {
+            assert!(read(&bytes[..offset]).is_err(), "cut at {offset}");
             for bit in 0..8 {
                 let mut other = bytes.clone();
-                other[place] ^= 1 << bit;
-                // Names and times have no checksum.
+                other[offset] ^= 1 << bit;
+                // File names and timestamps have no checksum.
                 if let Ok(read) = read(&other) {
                     let contents =
                         |all: &[Entry]| all.iter().map(|it| it.1.clone()).collect::<Vec<_>>();
                     let some = contents(&files);
                     assert!(
                         some.starts_with(&contents(&read)),
-                        "byte {place}, bit {bit}"
+                        "byte {offset}, bit {bit}"
                     );
                 }
             }
@@ -221,24 +222,24 @@ mod tests {
     /// Returns an archive with one entry, and the offset of its central directory.
     fn single(content: Vec<u8>) -> (Vec<u8>, usize) {
         let bytes = write(&[("a".to_owned(), content)]);
-        let directory = length(&bytes, bytes.len() - END_LENGTH + 16).unwrap();
+        let directory = length(&bytes, bytes.len() - EOCD_LENGTH + 16).unwrap();
         (bytes, directory)
     }
 
     #[test]
     fn overlapping_entries_are_rejected() {
         let (bytes, directory) = single((0..=255).collect());
-        let (start, end) = bytes.split_at(bytes.len() - END_LENGTH);
+        let (start, end) = bytes.split_at(bytes.len() - EOCD_LENGTH);
         let mut end = end.to_vec();
         end[10] = 100;
         let bomb = [start, &start[directory..].repeat(99), &end].concat();
-        assert_eq!(read(&bomb), Err(ZipError::Damaged));
+        assert_eq!(read(&bomb), Err(ZipError::Corrupted));
     }
 
     #[test]
     fn the_declared_size_limits_decompression() {
         let (mut bytes, directory) = single(vec![0; 100_000]);
-        for (size, error) in [(10, ZipError::Damaged), (u32::MAX, ZipError::TooLarge)] {
+        for (size, error) in [(10, ZipError::Corrupted), (u32::MAX, ZipError::TooLarge)] {
             bytes[directory + 24..][..4].copy_from_slice(&size.to_le_bytes());
             assert_eq!(read(&bytes), Err(error));
         }

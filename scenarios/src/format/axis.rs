@@ -1,58 +1,68 @@
-//! The values of an axis: `[4, 8, 16..=64]`, `0..=7`, `Lin(0.0, 0.2, 5)`, `["ring", "star"]`.
+//! Parses the values of a sweep axis: `[4, 8, 16..=64]`, `0..=7`, `Lin(0.0, 0.2, 5)`, `["ring", "star"]`.
 //!
-//! A range after two numbers or more goes on with their pattern, which has to be exactly arithmetic or exactly geometric; a
-//! range by itself goes by ones. Its last value belongs to it, whether it is written `4..16`, `4..=16` or `4-16`.
+//! A range that follows two or more numbers continues their progression, which must be exactly arithmetic or geometric.
+//! A range by itself has a step of 1. Ranges include their upper bound, whether they are written as `4..16`, `4..=16`
+//! or `4-16`.
 
 use std::collections::BTreeSet;
 
 use crate::reader::amount::{Amount, Dimension};
 use crate::reader::context::Context;
+use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::expr::{Value, number_text};
-use crate::reader::problem::{Code, Problem};
 use crate::reader::range::range;
 use crate::reader::raw::{Opened, Origin, Raw};
 use crate::reader::tokens::trimmed;
 use crate::reader::words::{listed, shown};
 use sim_core::kernel::random::detmath::{exp, ln};
 
-/// An axis of more values is taken for a mistake.
+/// Maximum number of values per axis. A larger axis is probably a typo.
 const VALUES_MAX: usize = 10_000;
 
-const FORMS: &str = "an axis is `[4, 8, 16..=64]`, `0..=7`, `Lin(from, to, count)`, `Log(from, to, count)` or a list of names";
+const FORMS: &str = "valid axes include `[4, 8, 16..=64]`, `0..=7`, `Lin(from, to, count)`, `Log(from, to, count)` and lists of strings";
 
-/// The values of the axis of parameter `name`. None if a mistake is reported.
+/// Parses the values of the axis for the parameter `name`. Returns `None` after reporting an error.
 pub(super) fn values(cx: &Context<'_>, raw: Raw<'_>, name: &str) -> Option<Vec<Value>> {
-    let reader = Reader { cx, name };
+    let parser = AxisParser { cx, name };
     let values = match raw.open() {
-        Opened::Text(_) if raw.origin == Origin::Bare => reader.items(&bare_items(raw))?,
-        Opened::List(items) => reader.items(&items)?,
-        Opened::Tuple(word @ ("Lin" | "Log"), arguments) => reader.spaced(raw, word, &arguments)?,
+        Opened::Text(_) if raw.origin == Origin::Bare => parser.items(&bare_items(raw))?,
+        Opened::List(items) => parser.items(&items)?,
+        Opened::Tuple(function @ ("Lin" | "Log"), arguments) => {
+            parser.spaced(raw, function, &arguments)?
+        }
         Opened::Range | Opened::Number | Opened::Bool(_) | Opened::Text(_) => {
-            reader.items(&[raw])?
+            parser.items(&[raw])?
         }
         other => {
-            let title = format!("`{}` has no values to take", shown(name));
-            let problem = Problem::error(Code::S140, raw.place, title);
-            let label = format!("this is {}", other.describe());
-            cx.report(problem.label(label).note(FORMS));
+            let title = format!("invalid axis for `{}`", shown(name));
+            let diagnostic = Diagnostic::error(Code::S140, raw.place, title);
+            let label = format!("found {}", other.describe());
+            cx.report(diagnostic.label(label).note(FORMS));
             return None;
         }
     };
     if values.is_empty() {
-        return reader.wrong(raw, "an axis needs values", "there is none here", None);
+        return parser.error(
+            raw,
+            "an axis requires at least one value",
+            "empty list",
+            None,
+        );
     }
     let mut seen = BTreeSet::new();
     for value in &values {
         if !seen.insert(equality_key(value)) {
-            let title = format!("`{}` takes the value {value} twice", shown(name));
-            cx.report(Problem::error(Code::S106, raw.place, title).label("each value once"));
+            let title = format!("axis `{}` contains the value {value} twice", shown(name));
+            cx.report(
+                Diagnostic::error(Code::S106, raw.place, title).label("values must be unique"),
+            );
             return None;
         }
     }
     Some(values)
 }
 
-/// Returns an ordered key that two values share exactly if they are equal.
+/// Returns an ordered key that is equal for two values if and only if the values are equal.
 fn equality_key(value: &Value) -> (&str, Option<u8>, Option<u64>) {
     // Adding zero turns -0.0 into 0.0.
     let bits = |number: f64| Some((number + 0.0).to_bits());
@@ -64,7 +74,7 @@ fn equality_key(value: &Value) -> (&str, Option<u8>, Option<u64>) {
     }
 }
 
-/// `4,8,16..=64` of the command line, where no brackets and no quotes are needed.
+/// Splits a command-line axis such as `4,8,16..=64`, which needs no brackets or quotes, into items.
 fn bare_items(raw: Raw<'_>) -> Vec<Raw<'_>> {
     let mut items = Vec::new();
     let mut start = 0;
@@ -88,35 +98,36 @@ fn bare_items(raw: Raw<'_>) -> Vec<Raw<'_>> {
     items
 }
 
-struct Reader<'a> {
+struct AxisParser<'a> {
     cx: &'a Context<'a>,
     name: &'a str,
 }
 
-impl Reader<'_> {
-    fn wrong<T>(
+impl AxisParser<'_> {
+    fn error<T>(
         &self,
         raw: Raw<'_>,
         title: &str,
         label: &str,
         help: Option<(String, String)>,
     ) -> Option<T> {
-        let mut problem = Problem::error(Code::S140, raw.place, title).label(label);
-        if let Some((say, text)) = help {
-            problem = problem.help(say, vec![(raw.place.range(), text)]);
+        let mut diagnostic = Diagnostic::error(Code::S140, raw.place, title).label(label);
+        if let Some((message, text)) = help {
+            diagnostic = diagnostic.help(message, vec![(raw.place.range(), text)]);
         }
-        self.cx.report(problem.note(FORMS));
+        self.cx.report(diagnostic.note(FORMS));
         None
     }
 
-    /// Does the parameter hold a number, perhaps with a unit? Else `"1-2"` is a text: racks are called so.
+    /// Returns whether the parameter is numeric, with or without a unit. If it is not, `"1-2"` is a plain string, such
+    /// as a rack name, rather than a range.
     fn is_number(&self) -> bool {
         let params = self.cx.params.borrow();
         let value = params.get(self.name).and_then(|param| param.value.as_ref());
         matches!(value, Some(Value::Number(_) | Value::Amount(_)))
     }
 
-    /// A number, and what it measures if it has a unit.
+    /// Parses a number with an optional unit.
     fn quantity(&self, raw: Raw<'_>, text: &str) -> Option<Quantity> {
         match Amount::read(text.trim().trim_matches('"')) {
             Some(amount) => Some((amount.value, Some(amount.dimension))),
@@ -142,12 +153,12 @@ impl Reader<'_> {
                 }
                 Opened::Range => self.range(*raw, raw.text, &mut values)?,
                 other => {
-                    let title = format!("`{}` cannot take this value", shown(self.name));
+                    let title = format!("invalid value for axis `{}`", shown(self.name));
                     let label = match other {
-                        Opened::Text(_) => "this is empty".to_owned(),
-                        other => format!("this is {}", other.describe()),
+                        Opened::Text(_) => "empty string".to_owned(),
+                        other => format!("found {}", other.describe()),
                     };
-                    return self.wrong(*raw, &title, &label, None);
+                    return self.error(*raw, &title, &label, None);
                 }
             }
             if values.len() > VALUES_MAX {
@@ -158,21 +169,22 @@ impl Reader<'_> {
     }
 
     fn too_many(&self, raw: Raw<'_>) -> Option<Vec<Value>> {
-        let title = format!("an axis takes at most {VALUES_MAX} values");
-        self.wrong(raw, &title, "these are more", None)
+        let title = format!("an axis can have at most {VALUES_MAX} values");
+        self.error(raw, &title, "too many values", None)
     }
 
-    /// Goes on with the pattern of the numbers before it.
+    /// Expands a range by continuing the progression of the preceding values.
     fn range(&self, raw: Raw<'_>, text: &str, values: &mut Vec<Value>) -> Option<()> {
-        let ((first, unit), (last, unit_of_last)) = self.ends(raw, text)?;
+        let ((first, unit), (last, unit_of_last)) = self.bounds(raw, text)?;
         if unit != unit_of_last {
-            let label = "one end has another unit than the other";
-            return self.wrong(raw, "this range leads nowhere", label, None);
+            let label = "the bounds have different units";
+            return self.error(raw, "invalid range", label, None);
         }
         if unit.is_some() && values.is_empty() {
-            let label = "in which steps?";
-            let title = "a range with a unit goes on with a pattern, `[5ms, 10ms, 20ms..=80ms]`";
-            return self.wrong(raw, title, label, None);
+            let label = "unknown step size";
+            let title =
+                "a range with units must continue a progression, as in `[5ms, 10ms, 20ms..=80ms]`";
+            return self.error(raw, title, label, None);
         }
         let mut before = Vec::new();
         for value in &*values {
@@ -182,17 +194,19 @@ impl Reader<'_> {
                     before.push(amount.value)
                 }
                 other => {
-                    let label = format!(
-                        "there is no way from `{}` to here",
-                        shown(&other.to_string())
+                    let label = format!("cannot continue from `{}`", shown(&other.to_string()));
+                    return self.error(
+                        raw,
+                        "a range can only follow numbers with the same unit",
+                        &label,
+                        None,
                     );
-                    return self.wrong(raw, "a pattern goes on with numbers", &label, None);
                 }
             }
         }
         let step = self.step(raw, &before, first)?;
         let is_within = |number: f64| {
-            if step.rises(first) {
+            if step.is_increasing(first) {
                 number <= last
             } else {
                 number >= last
@@ -200,8 +214,12 @@ impl Reader<'_> {
         };
         let mut number = first;
         if !is_within(number) {
-            let label = format!("{} is past {}", number_text(first), number_text(last));
-            return self.wrong(raw, "this range holds nothing", &label, None);
+            let label = format!(
+                "{} is already beyond {}",
+                number_text(first),
+                number_text(last)
+            );
+            return self.error(raw, "this range is empty", &label, None);
         }
         while is_within(number) {
             values.push(value(number, unit));
@@ -214,117 +232,125 @@ impl Reader<'_> {
         Some(())
     }
 
-    /// First and last of a range.
-    fn ends(&self, raw: Raw<'_>, text: &str) -> Option<(Quantity, Quantity)> {
+    /// Parses the first and last value of a range.
+    fn bounds(&self, raw: Raw<'_>, text: &str) -> Option<(Quantity, Quantity)> {
         let ends = text.split_once("..");
         let (first, rest) = ends.or_else(|| text.split_once('-'))?;
         let (first, rest) = (first.trim(), rest.trim());
         if rest.is_empty() || rest == "=" {
-            let label = "from here, but up to what?";
+            let label = "missing upper bound";
             let help = (
-                format!("give the last value: `{first}..=1024`"),
+                format!("add the last value: `{first}..=1024`"),
                 format!("{first}..=1024"),
             );
-            return self.wrong(raw, "a sweep axis needs an end", label, Some(help));
+            return self.error(
+                raw,
+                "a range in a sweep axis must be bounded",
+                label,
+                Some(help),
+            );
         }
         let part = |text: &str| self.quantity(raw, text);
         let last = rest.strip_prefix('=').unwrap_or(rest);
         Some((part(first)?, part(last.trim())?))
     }
 
-    /// How one number follows from the one before it.
+    /// Infers the arithmetic or geometric step from the preceding values.
     fn step(&self, raw: Raw<'_>, before: &[f64], first: f64) -> Option<Step> {
         match before {
             [] => return Some(Step::Add(1.0)),
             [one] => {
                 let one = number_text(*one);
-                let title = "a pattern needs three terms";
-                let label = format!("how does it go on from {one} and {}?", number_text(first));
-                return self.wrong(raw, title, &label, None);
+                let title = "a progression requires three terms";
+                let label = format!(
+                    "cannot infer the step from {one} and {}",
+                    number_text(first)
+                );
+                return self.error(raw, title, &label, None);
             }
             _ => {}
         }
         let terms: Vec<f64> = before.iter().copied().chain([first]).collect();
         let (start, second) = (terms[0], terms[1]);
         let add = Step::Add(second - start);
-        let times = Step::Times(second / start);
+        let times = Step::Multiply(second / start);
         for step in [add, times] {
             let fits = terms.windows(2).all(|pair| match pair {
                 [a, b] => step.next(*a) == *b,
                 _ => true,
             });
-            if fits && step.moves(start) {
+            if fits && step.makes_progress(start) {
                 return Some(step);
             }
         }
         let texts = terms.iter().map(|term| number_text(*term));
         let label = format!("{} is neither arithmetic nor geometric", listed(texts));
-        let title = "this pattern does not say how to go on";
-        let problem = Problem::error(Code::S140, raw.place, title).label(label);
+        let title = "cannot infer the step of this range";
+        let diagnostic = Diagnostic::error(Code::S140, raw.place, title).label(label);
         self.cx.report(
-            problem
-                .help("list the values one by one", Vec::new())
+            diagnostic
+                .help("list the values explicitly", Vec::new())
                 .note(FORMS),
         );
         None
     }
 
-    /// `Lin(from, to, count)`, `Log(from, to, count)`: both ends and what lies evenly between them.
-    fn spaced(&self, raw: Raw<'_>, word: &str, arguments: &[Raw<'_>]) -> Option<Vec<Value>> {
+    /// Expands `Lin(from, to, count)` or `Log(from, to, count)` into evenly spaced values that include both bounds.
+    fn spaced(&self, raw: Raw<'_>, function: &str, arguments: &[Raw<'_>]) -> Option<Vec<Value>> {
         let [from, to, count] = arguments else {
-            let label = format!("{} arguments", arguments.len());
-            let title = format!("write `{word}(from, to, count)`");
-            return self.wrong(raw, &title, &label, None);
+            let label = format!("found {} arguments", arguments.len());
+            let title = format!("expected `{function}(from, to, count)`");
+            return self.error(raw, &title, &label, None);
         };
         let number = |raw: &Raw<'_>| match raw.open() {
             Opened::Number => self.quantity(*raw, raw.text),
             Opened::Text(text) if Amount::read(&text).is_some() => self.quantity(*raw, &text),
             other => {
-                let title = format!("`{word}` takes three numbers");
-                let label = format!("this is {}", other.describe());
-                self.wrong(*raw, &title, &label, None)
+                let title = format!("`{function}` takes three numbers");
+                let label = format!("found {}", other.describe());
+                self.error(*raw, &title, &label, None)
             }
         };
         let ((first, unit), (last, unit_of_last)) = (number(from)?, number(to)?);
         if unit != unit_of_last {
-            let label = "one end has another unit than the other";
-            return self.wrong(raw, "these values lead nowhere", label, None);
+            let label = "the bounds have different units";
+            return self.error(raw, "invalid axis bounds", label, None);
         }
         let (steps, unit_of_count) = number(count)?;
         if unit_of_count.is_some() {
-            return self.wrong(
+            return self.error(
                 *count,
-                "the count of an axis has no unit",
-                "this has one",
+                "the count of an axis cannot have a unit",
+                "remove the unit",
                 None,
             );
         }
         if !(2.0..=10_000.0).contains(&steps) || steps.fract() != 0.0 {
-            let title = "the count of an axis is a whole number from 2 to 10000";
-            return self.wrong(*count, title, "this is not", None);
+            let title = "the count of an axis must be an integer from 2 to 10000";
+            return self.error(*count, title, "invalid count", None);
         }
-        if word == "Log" && (first <= 0.0 || last <= 0.0) {
-            return self.wrong(
+        if function == "Log" && (first <= 0.0 || last <= 0.0) {
+            return self.error(
                 raw,
-                "a logarithmic axis has no zero",
-                "both ends above 0",
+                "the bounds of a logarithmic axis must be positive",
+                "both bounds must be greater than 0",
                 None,
             );
         }
         let is_whole = |raw: &Raw<'_>| !raw.text.contains(['.', 'e', 'E']);
-        let whole = unit.is_some() || word == "Log" && is_whole(from) && is_whole(to);
+        let whole = unit.is_some() || function == "Log" && is_whole(from) && is_whole(to);
         let mut values: Vec<Value> = Vec::new();
         let mut at = 0.0;
         while at < steps {
             let part = at / (steps - 1.0);
-            let number = match word {
+            let number = match function {
                 _ if at == 0.0 => first,
                 _ if at == steps - 1.0 => last,
-                "Lin" => decimal(first + (last - first) * part),
-                _ => decimal(exp(ln(first) + (ln(last) - ln(first)) * part)),
+                "Lin" => round_significant(first + (last - first) * part),
+                _ => round_significant(exp(ln(first) + (ln(last) - ln(first)) * part)),
             };
             let value = value(if whole { number.round() } else { number }, unit);
-            // Whole numbers close to each other may be the same.
+            // Rounding can map adjacent values to the same integer.
             if !(whole && values.last() == Some(&value)) {
                 values.push(value);
             }
@@ -334,7 +360,7 @@ impl Reader<'_> {
     }
 }
 
-/// A number in the smallest unit of what it measures, if it measures something.
+/// A number in the smallest unit of its dimension, and that dimension if it has one.
 type Quantity = (f64, Option<Dimension>);
 
 const fn value(number: f64, unit: Option<Dimension>) -> Value {
@@ -347,31 +373,31 @@ const fn value(number: f64, unit: Option<Dimension>) -> Value {
     }
 }
 
-/// Twelve digits: what is left of 0.15000000000000002 is what was meant.
-fn decimal(number: f64) -> f64 {
+/// Rounds to 12 significant digits to remove floating-point noise, as in 0.15000000000000002.
+fn round_significant(number: f64) -> f64 {
     format!("{number:.11e}").parse().unwrap_or(number)
 }
 
 #[derive(Clone, Copy)]
 enum Step {
     Add(f64),
-    Times(f64),
+    Multiply(f64),
 }
 
 impl Step {
     fn next(self, number: f64) -> f64 {
         match self {
             Step::Add(by) => number + by,
-            Step::Times(by) => number * by,
+            Step::Multiply(by) => number * by,
         }
     }
 
-    fn moves(self, number: f64) -> bool {
+    fn makes_progress(self, number: f64) -> bool {
         let next = self.next(number);
         next.is_finite() && next != number && self.next(next) != number
     }
 
-    fn rises(self, number: f64) -> bool {
+    fn is_increasing(self, number: f64) -> bool {
         self.next(number) > number
     }
 }

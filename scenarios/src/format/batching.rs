@@ -1,22 +1,22 @@
-//! When messages go together: the same words for links and for producers.
+//! Batching settings, shared by links and producers.
 
-use abstractions::link::Batching;
-use sim_core::kernel::time::Span;
+use abstractions::link::BatchConfig;
+use sim_core::kernel::time::SimDuration;
 
 use crate::reader::fields::Fields;
-use crate::reader::leaves::{size, time, whole};
+use crate::reader::scalars::{size, time, whole};
 
-/// Reads when the messages that wait are sent.
-pub fn batching(f: &mut Fields<'_>) -> Batching {
+/// Parses the conditions that flush a batch.
+pub fn batching(f: &mut Fields<'_>) -> BatchConfig {
     let most = 1_000_000;
-    let doc = "as soon as so many messages wait";
-    let messages = f.field("messages", whole(1..=most).or(most), doc);
-    let doc = "as soon as they take so many bytes; without it, any number";
-    let bytes = f.optional("bytes", size(), doc).unwrap_or(u64::MAX);
-    let doc = "as soon as the first of them has waited for so long";
-    Batching {
-        messages,
-        bytes,
-        linger: f.field("linger", time().or(Span::ZERO), doc),
+    let doc = "Send the batch once it has this number of messages";
+    let max_messages = f.field("messages", whole(1..=most).or(most), doc);
+    let doc = "Send the batch once it reaches this size. Default: unlimited.";
+    let max_bytes = f.optional("bytes", size(), doc).unwrap_or(u64::MAX);
+    let doc = "Maximum time that the first message waits before the batch is sent";
+    BatchConfig {
+        max_messages,
+        max_bytes,
+        linger: f.field("linger", time().or(SimDuration::ZERO), doc),
     }
 }

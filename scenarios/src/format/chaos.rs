@@ -1,71 +1,69 @@
-//! `Chaos(..)` among the faults: which trouble a search draws for a scenario.
+//! The `Chaos(..)` fault, which configures the random faults that a search injects.
 
-use super::faults::{Fault, FaultKind};
+use super::faults::{FaultKind, FaultSpec};
 use super::scenario::Scenario;
 use crate::reader::choices::words;
+use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::fields::Fields;
 use crate::reader::forms::list;
-use crate::reader::leaves::whole;
-use crate::reader::problem::{Code, Problem};
+use crate::reader::scalars::whole;
 
-/// Which trouble a search draws.
+/// The settings for the random faults that a search injects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChaosSettings {
-    /// Whether the families were named one by one. They are then injected whatever the protocol's fault model is.
+    /// Whether the families were listed explicitly. If so, they are injected regardless of the protocol's fault model.
     pub is_explicit: bool,
-    /// The families, as far as they make sense for the protocol and its links.
+    /// The enabled fault families. A search skips those that do not apply to the protocol and its links.
     pub families: Vec<FaultFamily>,
-    /// So many nodes may fail in any way; if none, as many as the protocol claims to bear.
+    /// The maximum number of faulty nodes. `None` uses the number that the protocol claims to tolerate.
     pub faulty: Option<u32>,
 }
 
 impl Scenario {
-    /// Which trouble a search draws, if the scenario says so itself.
+    /// Returns the settings of the scenario's `Chaos(..)` fault, if it has one.
     #[must_use]
     pub fn chaos(&self) -> Option<&ChaosSettings> {
         self.faults.iter().find_map(|fault| fault.kind.chaos())
     }
 
-    /// The warning for a sweep, if the scenario has a `Chaos(..)`.
-    pub(crate) fn unused_chaos(&self) -> Option<Problem> {
+    /// Returns a warning that sweeps ignore `Chaos(..)`, if the scenario uses it.
+    pub(crate) fn unused_chaos_warning(&self) -> Option<Diagnostic> {
         let chaos = self.faults.last().filter(|_| self.chaos().is_some())?;
-        let problem = Problem::warning(
-            Code::W201,
-            chaos.place,
-            "a sweep draws no faults for `Chaos`",
-        );
-        Some(problem.label("only `stormglass check` does"))
+        let diagnostic = Diagnostic::warning(Code::W201, chaos.span, "sweeps ignore `Chaos`");
+        Some(diagnostic.label("only `stormglass check` injects random faults"))
     }
 }
 
-/// A family of trouble. In each run some are wholly on and the others wholly off: that finds more than a little of everything.
+/// A family of related faults. Each run enables some families and disables the rest, which finds more bugs than mixing
+/// all families in every run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FaultFamily {
-    /// Processes stop, at a time or in the middle of what they do.
+    /// Processes crash, either at a given time or partway through handling an event.
     Crashes,
-    /// They stop and come back, if the protocol writes to its disk.
+    /// Processes crash and restart. Applies only to protocols that persist state.
     Restarts,
-    /// Some cannot reach others for a while.
+    /// The network is partitioned temporarily.
     Partitions,
-    /// Processes stand still for a while, or are slow.
+    /// Processes are paused or slowed down temporarily.
     Pauses,
-    /// Messages take differently long, so that they overtake each other.
+    /// Message latencies vary, which reorders messages.
     Delays,
-    /// A few single messages come late, and processes may have priorities: another order of deliveries. Most mistakes show if a few
-    /// right things change their order (Burckhardt et al. 2010).
+    /// A few individual messages are delayed, and processes may be given priorities, to change the delivery order. Most
+    /// bugs need only a few specific reorderings to appear (Burckhardt et al. 2010).
     Latecomers,
-    /// Links come and go, so that messages are lost, and some arrive twice.
+    /// Links fail intermittently, so messages are lost. Some messages are duplicated.
     Losses,
-    /// Clocks are wrong, run at a wrong rate, and jump.
+    /// Clocks are skewed, drift and jump.
     Clocks,
-    /// Writes take time, so that a crash may fall into one; and they fail, at processes that may stop.
+    /// Disk writes take time, so a crash can interrupt one. Writes also fail on processes that are allowed to crash.
     Disks,
-    /// Some processes are in the hands of an adversary, where links are authenticated and the protocol bears it.
+    /// Some processes are Byzantine. Applies only if links are authenticated and the protocol tolerates Byzantine
+    /// faults.
     Traitors,
 }
 
 impl FaultFamily {
-    /// All, by their names on the command line.
+    /// All families, with their command-line names.
     pub const ALL: [(&'static str, FaultFamily); 10] = [
         ("crashes", FaultFamily::Crashes),
         ("restarts", FaultFamily::Restarts),
@@ -79,7 +77,7 @@ impl FaultFamily {
         ("traitors", FaultFamily::Traitors),
     ];
 
-    /// Its name on the command line.
+    /// Returns the family's command-line name.
     #[must_use]
     pub fn name(self) -> &'static str {
         let found = FaultFamily::ALL.iter().find(|(_, family)| *family == self);
@@ -89,51 +87,52 @@ impl FaultFamily {
 
 words! {
     FAMILIES: FaultFamily = {
-        noun: "trouble",
+        noun: "fault family",
         around: "faults: [Chaos(only: [..])]",
     }
-    /// nodes stop for good
+    /// Nodes crash permanently
     "Crashes" => FaultFamily::Crashes,
-    /// nodes stop and come back
+    /// Nodes crash and restart
     "Restarts" => FaultFamily::Restarts,
-    /// some nodes cannot reach others for a while
+    /// The network is partitioned temporarily
     "Partitions" => FaultFamily::Partitions,
-    /// nodes stand still for a while
+    /// Nodes are paused temporarily
     "Pauses" => FaultFamily::Pauses,
-    /// messages are slow, and overtake each other
+    /// Messages are delayed and reordered
     "Delays" => FaultFamily::Delays,
-    /// a few single messages come late
+    /// A few individual messages are delayed
     "Latecomers" => FaultFamily::Latecomers,
-    /// messages are lost, or arrive twice
+    /// Messages are lost or duplicated
     "Losses" => FaultFamily::Losses,
-    /// clocks are wrong, drift and jump
+    /// Clocks are skewed, drift and jump
     "Clocks" => FaultFamily::Clocks,
-    /// writes are slow, or fail
+    /// Disk writes are slow or fail
     "Disks" => FaultFamily::Disks,
-    /// nodes lie
+    /// Nodes are Byzantine
     "Traitors" => FaultFamily::Traitors,
 }
 
 pub(super) fn chaos(f: &mut Fields<'_>) -> FaultKind {
-    let doc = "the families of trouble that are drawn; if none are named, all";
+    let doc = "Fault families to inject. An empty list enables all families.";
     let only = f.field("only", list(FAMILIES.choice()), doc);
     let except = f.field(
         "except",
         list(FAMILIES.choice()),
-        "families that are not drawn",
+        "Fault families to exclude",
     );
     let doc =
-        "so many nodes may fail in any way; without it, as many as the protocol claims to bear";
+        "Maximum number of faulty nodes. Default: the number that the protocol claims to tolerate.";
     let faulty = f.optional("faulty", whole(0..=u32::MAX), doc);
     let mut families = FAMILIES.meant.to_vec();
-    families.retain(|it| (only.is_empty() || only.contains(it)) && !except.contains(it));
+    families
+        .retain(|family| (only.is_empty() || only.contains(family)) && !except.contains(family));
     if families.is_empty() && !f.describing() {
-        let problem = Problem::error(
+        let diagnostic = Diagnostic::error(
             Code::S106,
             f.place_of("except"),
-            "this `Chaos` draws nothing",
+            "this `Chaos` injects no faults",
         );
-        f.report(problem.label("no family of trouble is left"));
+        f.report(diagnostic.label("all fault families are excluded"));
     }
     FaultKind::Chaos(ChaosSettings {
         is_explicit: !only.is_empty(),
@@ -142,16 +141,17 @@ pub(super) fn chaos(f: &mut Fields<'_>) -> FaultKind {
     })
 }
 
-/// Reports a fault behind `Chaos`: what is drawn takes the place of that, and all other faults are to keep their numbers.
-pub(super) fn stands_last(f: &Fields<'_>, faults: &[Fault]) {
+/// Reports an error if a fault follows `Chaos`. The generated faults replace `Chaos` in the list, which would change
+/// the index of any later fault.
+pub(super) fn check_chaos_is_last(f: &Fields<'_>, faults: &[FaultSpec]) {
     let mut rest = faults
         .iter()
         .skip_while(|fault| fault.kind.chaos().is_none());
     if let (Some(chaos), Some(next)) = (rest.next(), rest.next()) {
-        let problem = Problem::error(Code::S106, next.place, "`Chaos` has to be the last fault");
-        let problem = problem
-            .label("this stands behind it")
-            .also(chaos.place, "drawn faults go here");
-        f.report(problem.help("write one `Chaos`, at the end of the list", Vec::new()));
+        let diagnostic = Diagnostic::error(Code::S106, next.span, "`Chaos` must be the last fault");
+        let diagnostic = diagnostic
+            .label("listed after `Chaos`")
+            .also(chaos.span, "random faults are inserted here");
+        f.report(diagnostic.help("use a single `Chaos` at the end of the list", Vec::new()));
     }
 }

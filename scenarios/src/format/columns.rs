@@ -1,27 +1,27 @@
-//! What the name of a column of a recording says: what it is about, and in which unit.
+//! Infers the quantity and unit of a column in a network recording from the column's name.
 
-/// What a column is about: a word of its name says it, and another one the unit.
-pub(super) struct About {
+/// A kind of column. One word of a column's name identifies the kind, and another gives the unit.
+pub(super) struct ColumnKind {
     pub(super) names: &'static [&'static str],
-    /// How many of the smallest unit this word stands for.
+    /// A function that converts a unit word to a multiple of the smallest unit.
     pub(super) unit: fn(&str) -> Option<f64>,
-    /// The same for a name that says no unit, if it needs none.
-    pub(super) plain: Option<f64>,
-    /// How a column is called whose unit is known.
+    /// The multiplier for a column name without a unit, or `None` if a unit is required.
+    pub(super) default_unit: Option<f64>,
+    /// An example of a column name that includes a unit.
     pub(super) example: &'static str,
-    /// What its cells have to be.
+    /// A description of the valid cell values, for error messages.
     pub(super) expected: &'static str,
 }
 
-pub(super) const TIME: About = About {
+pub(super) const TIME: ColumnKind = ColumnKind {
     names: &["time", "timestamp", "t", "elapsed"],
     unit: nanoseconds,
-    plain: None,
+    default_unit: None,
     example: "time_s",
-    expected: "a time from 0 on",
+    expected: "a non-negative duration",
 };
 
-pub(super) const CAPACITY: About = About {
+pub(super) const CAPACITY: ColumnKind = ColumnKind {
     names: &[
         "capacity",
         "bandwidth",
@@ -32,34 +32,34 @@ pub(super) const CAPACITY: About = About {
         "upload",
     ],
     unit: bits,
-    plain: None,
+    default_unit: None,
     example: "bandwidth_mbit",
-    expected: "a number from 0 on",
+    expected: "a non-negative number",
 };
 
-pub(super) const DELAY: About = About {
+pub(super) const DELAY: ColumnKind = ColumnKind {
     names: &["delay", "latency", "rtt", "ping"],
     unit: nanoseconds,
-    plain: None,
+    default_unit: None,
     example: "delay_ms",
-    expected: "a time from 0 on",
+    expected: "a non-negative duration",
 };
 
-pub(super) const LOSS: About = About {
+pub(super) const LOSS: ColumnKind = ColumnKind {
     names: &["loss"],
-    unit: share,
-    plain: Some(1.0),
+    unit: percent,
+    default_unit: Some(1.0),
     example: "loss_percent",
-    expected: "a share of all",
+    expected: "a fraction or percentage",
 };
 
-/// What a column of this name is about. `loss_rate` is a loss, and `ping_time` a delay.
-pub(super) fn about(name: &str) -> Option<About> {
-    let is_it = |about: &About| {
+/// Returns the kind of the column with this name. For example, `loss_rate` is a loss and `ping_time` is a delay.
+pub(super) fn column_kind(name: &str) -> Option<ColumnKind> {
+    let is_match = |kind: &ColumnKind| {
         let mut words = words(name);
-        words.any(|word| about.names.contains(&word.to_lowercase().as_str()))
+        words.any(|word| kind.names.contains(&word.to_lowercase().as_str()))
     };
-    [LOSS, DELAY, CAPACITY, TIME].into_iter().find(is_it)
+    [LOSS, DELAY, CAPACITY, TIME].into_iter().find(is_match)
 }
 
 fn nanoseconds(word: &str) -> Option<f64> {
@@ -72,7 +72,8 @@ fn nanoseconds(word: &str) -> Option<f64> {
     })
 }
 
-/// `Mbit`, `mbps`, `MB`. Bits and bytes are told apart by the `b`: where that is written against all custom, as in `MBPS`, nobody knows.
+/// Returns the number of bits in a unit such as `Mbit`, `mbps` or `MB`. The case of the `b` distinguishes bits from
+/// bytes. Ambiguous spellings such as `MBPS` yield `None`.
 fn bits(word: &str) -> Option<f64> {
     let prefixes = [
         ("k", 1e3),
@@ -95,12 +96,12 @@ fn bits(word: &str) -> Option<f64> {
     Some(bits * size)
 }
 
-fn share(word: &str) -> Option<f64> {
+fn percent(word: &str) -> Option<f64> {
     let is_percent = ["percent", "pct", "%"].contains(&word.to_lowercase().as_str());
     is_percent.then_some(0.01)
 }
 
-/// The words of the name of a column: `delay_ms`, `Delay (ms)`, `loss%`.
+/// Splits a column name such as `delay_ms`, `Delay (ms)` or `loss%` into words.
 pub(super) fn words(name: &str) -> impl Iterator<Item = &str> {
     let parts = name.split_inclusive('%').flat_map(|part| {
         let (word, sign) = part.split_at(part.strip_suffix('%').unwrap_or(part).len());
@@ -115,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn any_word_of_a_name_says_what_a_column_is_about() {
+    fn any_word_can_identify_column_kind() {
         for (name, example) in [
             ("loss_rate", Some("loss_percent")),
             ("% lost", None),
@@ -124,12 +125,12 @@ mod tests {
             ("Download time", Some("bandwidth_mbit")),
             ("cell", None),
         ] {
-            assert_eq!(about(name).map(|it| it.example), example, "{name}");
+            assert_eq!(column_kind(name).map(|it| it.example), example, "{name}");
         }
     }
 
     #[test]
-    fn bytes_are_no_bits() {
+    fn distinguishes_bytes_from_bits() {
         for (names, expected) in [
             (
                 &["Mbps", "mbps", "Mbit", "MBIT", "Mb"] as &[&str],

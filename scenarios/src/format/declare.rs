@@ -1,94 +1,109 @@
-//! Every field of a scenario, declared once: read top-down, this is the reference of the format.
+//! Declares the top-level scenario fields. Read from top to bottom, this file is the reference for the format.
 
-use super::declare_churn::too_often;
+use super::declare_churn::check_activation_limit;
 use super::declare_faults::faults;
 use super::declare_links::links;
 use super::declare_network::{network, timing};
 use super::declare_sweep::sweep;
-use super::declare_topology::{nodes_of_graph, overlay, routing, topology};
-use super::declare_work::{operation, too_late, workload};
-use super::entry::{ConfiguredProtocol, Entry};
-use super::expect::{self, Expectation, Sentence, Vocabulary as Askable};
-use super::scenario::{Places, Scenario, Stop, StopWhen, Trace};
-use crate::folder::is_portable_file_name;
+use super::declare_topology::{graph_node_count, overlay, routing, topology};
+use super::declare_workload::{operation, warn_if_after_stop, workload};
+use super::entry::{ProtocolWithEntry, RegistryEntry};
+use super::expect::{self, Assertion, AssertionKind, AssertionVocabulary};
+use super::scenario::{FieldSpans, Scenario, StopConditions, StopWhen, TraceLevel};
 use crate::reader::choices::words;
 use crate::reader::context::Total;
+use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::fields::{Fields, Notation};
 use crate::reader::forms::{Built, Form, Leaf, list, structure};
-use crate::reader::leaves::{plain, quoted, size, text, time, whole};
 use crate::reader::params::params;
-use crate::reader::place::Place;
-use crate::reader::problem::{Code, Problem};
 use crate::reader::raw::{Opened, Raw};
-use crate::reader::resolved::Ron;
+use crate::reader::resolved::RonValue;
+use crate::reader::scalars::{plain, quoted, size, text, time, whole};
+use crate::reader::source_span::SourceSpan;
 use crate::reader::units::{bytes_text, rounded_bytes};
 use crate::reader::vocabulary::{NOTHING, Vocabulary};
 use crate::reader::words::shown;
-use sim_core::kernel::time::Span;
-use sim_core::sim::BYTES_PROCESS;
+use crate::run_directory::is_portable_file_name;
+use sim_core::kernel::time::SimDuration;
+use sim_core::sim::BYTES_PER_NODE;
 
-/// The largest cluster.
+/// Maximum number of nodes in a cluster.
 pub const NODES_MAX: u64 = 10_000_000;
 
-/// Reads all fields. None if what is read is no scenario; that is reported. `expects` are further sentences.
+/// Parses all fields. `expects` holds additional assertions from the command line. Returns `None` after reporting an
+/// error if no scenario can be built.
 pub(super) fn scenario(
     f: &mut Fields<'_>,
     variant: Option<&str>,
     expects: &[Raw<'_>],
-    registry: &[&dyn Entry],
+    registry: &[&dyn RegistryEntry],
 ) -> Option<Scenario> {
     let name = name(f, variant);
     let about = text().or(String::new());
-    let about = f.field("about", about, "what it asks, in a sentence");
+    let about = f.field("about", about, "One-sentence description of the scenario");
     let params = params(f);
-    let seed = f.field("seed", whole(0..=u64::MAX).or(0), "the seed of every draw");
-    // A graph file knows how many nodes there are.
+    let seed = f.field(
+        "seed",
+        whole(0..=u64::MAX).or(0),
+        "Seed for all random choices",
+    );
+    // `nodes` is optional if the topology comes from a graph file.
     let written = (f.has("nodes") || f.describing()).then(|| nodes(f));
     let topology = topology(f);
     let nodes = written
-        .or_else(|| nodes_of_graph(f, &topology))
+        .or_else(|| graph_node_count(f, &topology))
         .unwrap_or_else(|| nodes(f));
-    let (overlay, lengths) = overlay(f, &topology, nodes, seed);
+    let (overlay, edge_delays) = overlay(f, &topology, nodes, seed);
     let routing = routing(f);
-    let mut places = Places::default();
+    let mut spans = FieldSpans::default();
     let network = structure(|f| {
-        (places.loss, places.duplicate) = (f.written_at("loss"), f.written_at("duplicate"));
-        places.corrupt = f.written_at("corrupt");
+        (spans.loss, spans.duplicate) = (f.written_at("loss"), f.written_at("duplicate"));
+        spans.corrupt = f.written_at("corrupt");
         network(f)
     });
-    let network = f.field("network", network, "what happens to a message on its way");
+    let network = f.field(
+        "network",
+        network,
+        "Network model: latency, loss, duplication and bandwidth",
+    );
     let timing = timing(f);
-    places.protocol = f.written_at("protocol");
+    spans.protocol = f.written_at("protocol");
     let protocol = protocol(f, registry);
-    let protocol_text = f.recorded("protocol").map(Ron::line).unwrap_or_default();
-    let protocol_brief = f.recorded("protocol").map(Ron::brief).unwrap_or_default();
-    let links = links(f, protocol.as_ref(), &network, &places);
-    let (about_it, mut protocol) = match protocol {
+    let protocol_text = f
+        .recorded("protocol")
+        .map(RonValue::line)
+        .unwrap_or_default();
+    let protocol_brief = f
+        .recorded("protocol")
+        .map(RonValue::brief)
+        .unwrap_or_default();
+    let links = links(f, protocol.as_ref(), &network, &spans);
+    let (registry_entry, mut protocol) = match protocol {
         Some((entry, protocol)) => (Some(entry), Some(protocol)),
         None => (None, None),
     };
     let workload = workload(f, protocol.as_mut());
     let faults = faults(f, protocol.as_deref());
-    let words = about_it
+    let vocabulary = registry_entry
         .zip(protocol.as_ref())
-        .map(|(entry, protocol)| Askable::of(entry.about().name, &**protocol));
-    let expect = expectations(f, expects, words.as_ref());
-    let doc = "properties that are meant to break, and only those";
+        .map(|(entry, protocol)| AssertionVocabulary::new(entry.info().name, &**protocol));
+    let expect = assertions(f, expects, vocabulary.as_ref());
+    let doc = "Exact list of the properties that are expected to be violated";
     let violations = f.field("expect_violation", list(text().placed()), doc);
-    for (place, property) in &violations {
-        if let Some(words) = &words {
-            words.check_property(f.cx, *place, property);
+    for (span, property) in &violations {
+        if let Some(vocabulary) = &vocabulary {
+            vocabulary.check_property(f.cx, *span, property);
         }
     }
-    unasked(f, &violations, &expect);
-    let stop_place = f.place_of("stop");
-    let doc = "when the run ends: whatever comes first";
+    warn_unchecked_violations(f, &violations, &expect);
+    let stop_span = f.place_of("stop");
+    let doc = "Stop conditions. The run ends as soon as one is met.";
     let stop = f.field("stop", structure(stop), doc);
-    let traces = TRACES.choice().or(Trace::Messages);
-    let trace = f.field("trace", traces, "how much is written down");
-    let sweep = sweep(f, words.as_ref());
+    let traces = TRACES.choice().or(TraceLevel::Messages);
+    let trace = f.field("trace", traces, "Level of detail of the trace");
+    let sweep = sweep(f, vocabulary.as_ref());
     let notation = Notation::required("map of named overrides").or("{}");
-    let doc = "other versions of this scenario, each a name and the fields that differ";
+    let doc = "Named variants of this scenario, each with the fields that it overrides";
     f.take("variants", notation, doc);
     let read = Scenario {
         name,
@@ -98,7 +113,7 @@ pub(super) fn scenario(
         nodes,
         topology,
         overlay,
-        lengths,
+        edge_delays,
         routing,
         network,
         timing,
@@ -118,26 +133,27 @@ pub(super) fn scenario(
         trace,
         sweep,
         measure: Vec::new(),
-        places,
-        tree: Ron::List(Vec::new()),
+        spans,
+        tree: RonValue::List(Vec::new()),
     };
-    too_late(f, &read, stop_place);
-    too_large(f, &read, stop_place);
-    too_often(f, &read);
+    warn_if_after_stop(f, &read, stop_span);
+    check_memory_limit(f, &read, stop_span);
+    check_activation_limit(f, &read);
     Some(read)
 }
 
-/// Refuses a cluster that cannot fit into the memory that a run may take, whatever its protocol remembers.
-fn too_large(f: &mut Fields<'_>, read: &Scenario, stop: Place) {
-    let least = u64::from(read.nodes) * BYTES_PROCESS + read.overlay.bytes();
-    let most = read.stop.memory;
-    if least > most {
-        let title = format!("{} nodes do not fit into {}", read.nodes, bytes_text(most));
-        let label = format!(
-            "they take {} at least (`stop.memory`)",
-            rounded_bytes(least)
+/// Rejects a cluster that exceeds the memory limit even without any protocol state.
+fn check_memory_limit(f: &mut Fields<'_>, read: &Scenario, stop: SourceSpan) {
+    let required = u64::from(read.nodes) * BYTES_PER_NODE + read.overlay.memory_bytes();
+    let limit = read.stop.memory;
+    if required > limit {
+        let title = format!(
+            "{} nodes exceed the memory limit of {}",
+            read.nodes,
+            bytes_text(limit)
         );
-        f.cluster_problem(Problem::error(Code::S105, stop, title).label(label));
+        let label = format!("`stop.memory` must be at least {}", rounded_bytes(required));
+        f.report_with_cluster_size(Diagnostic::error(Code::S105, stop, title).label(label));
     }
 }
 
@@ -145,37 +161,40 @@ fn name(f: &mut Fields<'_>, variant: Option<&str>) -> String {
     let variant = variant.map(|name| format!("/{name}")).unwrap_or_default();
     let name = Leaf::new("text", "unnamed".to_owned(), quoted, move |at, raw| {
         let name = at.text(raw)?;
-        if is_fit_for_a_path(&name) {
+        if is_valid_scenario_name(&name) {
             return Some(name + &variant);
         }
-        let title = format!("`{}` cannot be the name of a scenario", shown(&name));
-        let problem = Problem::error(Code::S105, raw.place, title);
-        let label = reserved_name_label(&name).unwrap_or("not fit for a folder");
-        at.f.cx.report(problem.label(label).note(at.doc));
+        let title = format!("invalid scenario name `{}`", shown(&name));
+        let diagnostic = Diagnostic::error(Code::S105, raw.place, title);
+        let label = reserved_name_label(&name).unwrap_or("not a valid directory name");
+        at.f.cx.report(diagnostic.label(label).note(at.doc));
         None
     });
-    let doc = "its name, fit for a folder: letters, digits, `-`, `_`, `.`";
+    let doc = "Scenario name, also used as a directory name. May contain letters, digits, `-`, `_` and `.`.";
     f.field("name", name, doc)
 }
 
-/// `name`, or `name/variant`: no part is empty, hidden or a way out of the folder.
-pub(super) fn is_fit_for_a_path(name: &str) -> bool {
-    name.len() <= 100 && name.split('/').count() <= 2 && name.split('/').all(is_fit_for_a_folder)
+/// Returns whether `name` is a valid `name` or `name/variant`. No component may be empty, be hidden or escape the
+/// parent directory.
+pub(super) fn is_valid_scenario_name(name: &str) -> bool {
+    name.len() <= 100
+        && name.split('/').count() <= 2
+        && name.split('/').all(is_valid_directory_name)
 }
 
 /// Returns an error label if `name` is well formed but Windows does not allow it as a directory.
 pub(super) fn reserved_name_label(name: &str) -> Option<&'static str> {
-    let is_reserved = |part| is_plain(part) && !is_portable_file_name(part);
+    let is_reserved = |part| has_valid_characters(part) && !is_portable_file_name(part);
     name.split('/')
         .any(is_reserved)
         .then_some("Windows does not allow this directory name; choose another")
 }
 
-pub(super) fn is_fit_for_a_folder(part: &str) -> bool {
-    is_plain(part) && is_portable_file_name(part)
+pub(super) fn is_valid_directory_name(part: &str) -> bool {
+    has_valid_characters(part) && is_portable_file_name(part)
 }
 
-fn is_plain(part: &str) -> bool {
+fn has_valid_characters(part: &str) -> bool {
     part.starts_with(|c: char| c.is_ascii_alphanumeric())
         && part
             .chars()
@@ -183,8 +202,8 @@ fn is_plain(part: &str) -> bool {
 }
 
 fn nodes(f: &mut Fields<'_>) -> u32 {
-    let place = f.place_of("nodes");
-    let kind = format!("whole number, 1 to {NODES_MAX}");
+    let span = f.place_of("nodes");
+    let kind = format!("integer, 1 to {NODES_MAX}");
     let nodes = Leaf::new(kind, 1, plain, move |at, raw| {
         let number = u32::try_from(at.whole(raw, &(1..=NODES_MAX))?).ok()?;
         let expression = match raw.open() {
@@ -193,86 +212,96 @@ fn nodes(f: &mut Fields<'_>) -> u32 {
         };
         *at.f.cx.total.borrow_mut() = Some(Total {
             number,
-            place,
+            place: span,
             expression,
         });
         Some(number)
     });
-    let doc = "how many nodes there are, numbered from 0; without it, as many as the graph of `topology: File(..)` has";
+    let doc = "Number of nodes. Node IDs start at 0. With `topology: File(..)`, defaults to the size of the graph.";
     f.field("nodes", nodes, doc)
 }
 
-/// Its names are those of the registry.
+/// The vocabulary for `protocol`. The names come from the registry.
 static PROTOCOLS: Vocabulary = Vocabulary {
     told_by: "list protocols",
     ..NOTHING
 };
 
-fn protocol<'e>(f: &mut Fields<'_>, registry: &[&'e dyn Entry]) -> Option<ConfiguredProtocol<'e>> {
-    let names = registry.iter().map(|entry| entry.about().name).collect();
+fn protocol<'e>(
+    f: &mut Fields<'_>,
+    registry: &[&'e dyn RegistryEntry],
+) -> Option<ProtocolWithEntry<'e>> {
+    let names = registry.iter().map(|entry| entry.info().name).collect();
     let protocol = Built::new(names, Some(&PROTOCOLS), |f| {
         let mut known = registry.iter();
-        let entry = *known.find(|entry| entry.about().name == f.name())?;
+        let entry = *known.find(|entry| entry.info().name == f.name())?;
         let mut protocol = entry.read(f);
         if f.describing() {
             operation(f, &mut protocol);
         }
         Some((entry, protocol))
     });
-    let doc = "what the nodes run, with its parameters";
+    let doc = "Protocol that the nodes run, with its parameters";
     f.field("protocol", protocol.checked(), doc).flatten()
 }
 
-fn expectations(
+fn assertions(
     f: &mut Fields<'_>,
-    further: &[Raw<'_>],
-    words: Option<&Askable>,
-) -> Vec<Expectation> {
-    let mut sentences = f.raw_texts("expect", "what must hold, in sentences");
-    sentences.extend(further.iter().map(|raw| (*raw, raw.text.to_owned())));
+    extra: &[Raw<'_>],
+    vocabulary: Option<&AssertionVocabulary>,
+) -> Vec<Assertion> {
+    let mut texts = f.raw_texts("expect", "Assertions to check");
+    texts.extend(extra.iter().map(|raw| (*raw, raw.text.to_owned())));
     f.record(
         "expect",
-        Ron::List(sentences.iter().map(|(_, text)| Ron::text(text)).collect()),
+        RonValue::List(texts.iter().map(|(_, text)| RonValue::text(text)).collect()),
     );
-    let read = |(raw, text): (Raw<'_>, String)| expect::read(f.cx, raw, &text, words?);
-    sentences.into_iter().filter_map(read).collect()
+    let read = |(raw, text): (Raw<'_>, String)| expect::read(f.cx, raw, &text, vocabulary?);
+    texts.into_iter().filter_map(read).collect()
 }
 
-/// Warns of a violation that no sentence could show.
-fn unasked(f: &mut Fields<'_>, violations: &[(Place, String)], expect: &[Expectation]) {
-    // A sentence that could not be read may have been the one.
+/// Warns about each expected violation that no enabled assertion checks.
+fn warn_unchecked_violations(
+    f: &mut Fields<'_>,
+    violations: &[(SourceSpan, String)],
+    expect: &[Assertion],
+) {
+    // An assertion that failed to parse may have named the property.
     if f.cx.count() > 0 {
         return;
     }
-    for (place, name) in violations {
-        let shows = |one: &Expectation| match &one.sentence {
-            Sentence::Always { property } | Sentence::Eventually { property, .. } => {
+    for (span, name) in violations {
+        let checks_property = |assertion: &Assertion| match &assertion.kind {
+            AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
                 property == name
             }
             _ => false,
         };
-        if !expect.iter().filter(|one| one.is_asked()).any(shows) {
-            let title = format!("nothing expects `{}`, so nobody sees it break", shown(name));
-            let problem = Problem::warning(Code::W202, *place, title).label("not in `expect`");
-            f.report(problem);
+        if !expect
+            .iter()
+            .filter(|assertion| assertion.is_enabled())
+            .any(checks_property)
+        {
+            let title = format!(
+                "`{}` is expected to be violated, but no assertion checks it",
+                shown(name)
+            );
+            let diagnostic = Diagnostic::warning(Code::W202, *span, title).label("not in `expect`");
+            f.report(diagnostic);
         }
     }
 }
 
-fn stop(f: &mut Fields<'_>) -> Stop {
-    let at = time().or(Span::from_secs(60));
+fn stop(f: &mut Fields<'_>) -> StopConditions {
+    let at = time().or(SimDuration::from_secs(60));
     let when = CONDITIONS.choice().or(StopWhen::Quiescent);
-    let doc = "earlier, once nothing is in flight, armed or planned";
+    let doc = "Condition for stopping early. A run is quiescent when no messages, timers or scheduled events are pending.";
     let events = whole(1..=u64::MAX).or(10_000_000);
-    Stop {
-        at: f.field("at", at, "at this time at the latest"),
+    StopConditions {
+        at: f.field("at", at, "Maximum simulated time"),
         when: f.field("when", when, doc),
-        events: f.field("events", events, "after so many events at the latest"),
-        memory: f.field(
-            "memory",
-            size().or(4 << 30),
-            "before more memory than this is used",
-        ),
+        events: f.field("events", events, "Maximum number of events"),
+        memory: f.field("memory", size().or(4 << 30), "Maximum memory use"),
     }
 }
 
@@ -281,22 +310,22 @@ words! {
         noun: "condition",
         around: "stop: (when: ..)",
     }
-    /// as soon as nothing can happen any more
+    /// Stop as soon as no events are pending
     "Quiescent" => StopWhen::Quiescent,
-    /// only at one of the other limits
+    /// Stop only when one of the other limits is reached
     "Never" => StopWhen::Never,
 }
 
 words! {
-    TRACES: Trace = {
+    TRACES: TraceLevel = {
         around: "trace: ..",
     }
-    /// nothing is recorded
-    "Off" => Trace::Off,
-    /// only counts
-    "Summary" => Trace::Summary,
-    /// requests, messages, deliveries, faults and marks
-    "Messages" => Trace::Messages,
-    /// timers and stable storage too, and every event of a simulated run, however long it is (with `--twice` the first two million)
-    "Full" => Trace::Full,
+    /// Record nothing
+    "Off" => TraceLevel::Off,
+    /// Record only counts
+    "Summary" => TraceLevel::Summary,
+    /// Record requests, messages, deliveries, faults and marks
+    "Messages" => TraceLevel::Messages,
+    /// Also record timers and storage, with no event limit in simulated runs (2 million with `--twice`)
+    "Full" => TraceLevel::Full,
 }

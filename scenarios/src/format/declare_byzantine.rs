@@ -1,98 +1,98 @@
-//! The declaration of what traitors do.
+//! Declares the `Byzantine` fault and its behaviors.
 
-use super::faults::{Behaviour, FaultKind};
+use super::faults::{BehaviorSpec, FaultKind};
 use super::nodes::{NodeSet, node, nodes};
 use crate::reader::choices::{Reader, words};
+use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::fields::Fields;
 use crate::reader::forms::{Form, list};
-use crate::reader::leaves::{text, time_above_zero, whole};
-use crate::reader::problem::{Code, Problem};
+use crate::reader::scalars::{text, time_above_zero, whole};
 
 words! {
-    BEHAVIOURS: Reader<Behaviour> = {
+    BEHAVIORS: Reader<BehaviorSpec> = {
         told_by: "explain behaviour",
         around: "faults: [Byzantine(node: 7, behaviour: [..])]",
     }
-    /// does not send
-    "Silent(to: [0, 1])" => |f| Behaviour::Silent {
+    /// Drops outgoing messages
+    "Silent(to: [0, 1])" => |f| BehaviorSpec::Silent {
         kinds: kinds(f),
-        to: f.field("to", nodes().or(NodeSet::All), "who hears nothing"),
+        to: f.field("to", nodes().or(NodeSet::All), "Receivers whose messages are dropped"),
     },
-    /// tells some one thing and the rest another
+    /// Sends conflicting messages to different nodes
     "Equivocate(values: [\"a\", \"b\"])" => |f| {
         let (kinds, values) = (kinds(f), values(f));
-        let doc = "who is told the other; `All` is the second half of the nodes";
+        let doc = "Receivers of the altered message. `All` stands for the second half of the nodes.";
         let to = f.field("to", nodes().or(NodeSet::All), doc);
-        Behaviour::Equivocate { kinds, values, to }
+        BehaviorSpec::Equivocate { kinds, values, to }
     },
-    /// changes what it sends
-    "Mutate()" => |f| Behaviour::Mutate { kinds: kinds(f) },
-    /// sends once more what it sent before
-    "Replay()" => |f| Behaviour::Replay { kinds: kinds(f) },
-    /// holds back what it sends
-    "Delay(by: \"200ms\")" => |f| Behaviour::Delay {
-        by: f.field("by", time_above_zero(), "how long every message is held back"),
+    /// Corrupts outgoing messages
+    "Mutate()" => |f| BehaviorSpec::Mutate { kinds: kinds(f) },
+    /// Resends earlier messages
+    "Replay()" => |f| BehaviorSpec::Replay { kinds: kinds(f) },
+    /// Delays outgoing messages
+    "Delay(by: \"200ms\")" => |f| BehaviorSpec::Delay {
+        by: f.field("by", time_above_zero(), "Delay added to every message"),
     },
-    /// speaks in another's name; on authenticated links nobody listens
-    "Forge(sender: 0)" => |f| Behaviour::Forge {
-        sender: f.field("sender", node(), "in whose name they speak").0,
+    /// Impersonates another node. Authenticated links reject these messages.
+    "Forge(sender: 0)" => |f| BehaviorSpec::Forge {
+        sender: f.field("sender", node(), "Node to impersonate").0,
     },
-    /// sends more copies than it should
-    "Flood(copies: 10)" => |f| Behaviour::Flood {
-        copies: f.field("copies", whole(2..=1000), "how often each message is sent"),
+    /// Sends each message multiple times
+    "Flood(copies: 10)" => |f| BehaviorSpec::Flood {
+        copies: f.field("copies", whole(2..=1000), "Number of copies of each message"),
         kinds: kinds(f),
     },
 }
 
-/// So many can be told apart.
-pub(super) const BEHAVIOURS_MAX: usize = 64;
+/// Maximum number of behaviors in a scenario. Each process tracks its behaviors in a 64-bit mask.
+pub(super) const BEHAVIORS_MAX: usize = 64;
 
 pub(super) fn byzantine(f: &mut Fields<'_>) -> FaultKind {
-    let node = f.field(
-        "node",
-        nodes(),
-        "which nodes are in the hands of an adversary",
-    );
-    let before = f.cx.count();
-    let behaviour = f.field(
+    let node = f.field("node", nodes(), "Nodes that the adversary controls");
+    let errors_before = f.cx.count();
+    let behaviors = f.field(
         "behaviour",
-        list(BEHAVIOURS.form()).required(),
-        "what they do",
+        list(BEHAVIORS.form()).required(),
+        "Behaviors of the Byzantine nodes",
     );
-    if !f.describing() && f.cx.count() == before && behaviour.is_empty() {
-        let place = f.place_of("behaviour");
-        let problem = Problem::error(Code::S103, place, "`Byzantine` needs a behaviour");
-        let help = "write `behaviour: [Silent()]`, or another of the list";
-        f.report(problem.label("what do they do?").help(help, Vec::new()));
+    if !f.describing() && f.cx.count() == errors_before && behaviors.is_empty() {
+        let span = f.place_of("behaviour");
+        let diagnostic = Diagnostic::error(
+            Code::S103,
+            span,
+            "`Byzantine` requires at least one behavior",
+        );
+        let help = "add a behavior, such as `behaviour: [Silent()]`";
+        f.report(diagnostic.label("empty list").help(help, Vec::new()));
     }
-    FaultKind::Byzantine { node, behaviour }
+    FaultKind::Byzantine { node, behaviors }
 }
 
 fn kinds(f: &mut Fields<'_>) -> Vec<String> {
-    let doc = "of these kinds of messages; all if there are none";
+    let doc = "Affected message kinds. An empty list matches all kinds.";
     f.field("kinds", list(text()), doc)
 }
 
 fn values(f: &mut Fields<'_>) -> Option<[String; 2]> {
-    let doc = "two texts: the first becomes the second; if there are none, a bit is flipped";
+    let doc =
+        "Original string and its replacement. If the list is empty, a bit is flipped instead.";
     let values = f.field("values", list(text().placed()), doc);
-    let problem = match &values[..] {
+    let diagnostic = match &values[..] {
         [] => return None,
         [(first, a), (second, b)] if a == b => {
-            Problem::error(Code::S106, *second, "this value is given twice")
-                .label("again here")
-                .also(*first, "first here")
+            Diagnostic::error(Code::S106, *second, "duplicate value")
+                .label("repeated here")
+                .also(*first, "first used here")
         }
         [(_, a), (_, b)] => return Some([a.clone(), b.clone()]),
         _ => {
-            let title = "`values` are two texts, or none";
-            let help =
-                "write `values: [\"a\", \"b\"]`: some are told `b` where the rest is told `a`";
-            Problem::error(Code::S105, f.place_of("values"), title)
-                .label("the first becomes the second")
+            let title = "`values` must be empty or contain two strings";
+            let help = "write `values: [\"a\", \"b\"]` to replace `a` with `b` for some receivers";
+            Diagnostic::error(Code::S105, f.place_of("values"), title)
+                .label("expected the original value and its replacement")
                 .help(help, Vec::new())
         }
     };
-    f.report(problem);
+    f.report(diagnostic);
     None
 }

@@ -1,37 +1,41 @@
-//! The declaration of `Churn`; and how often faults strike that come again and again.
+//! Declares the `Churn` fault, and limits the number of activations of repeating faults.
 
-use super::declare_delay::law;
-use super::faults::{Fault, FaultKind};
+use super::declare_delay::delay_distribution;
+use super::faults::{FaultKind, FaultSpec};
 use super::nodes::nodes;
 use super::scenario::Scenario;
-use super::triggers::Trigger;
+use super::triggers::TriggerSpec;
+use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::fields::Fields;
-use crate::reader::leaves::{probability, time};
-use crate::reader::problem::{Code, Problem};
-use sim_core::kernel::random::{Delay, Key, Probability, Purpose};
-use sim_core::kernel::time::Span;
+use crate::reader::scalars::{probability, time};
+use sim_core::kernel::random::{Delay, DrawKey, Probability, Purpose};
+use sim_core::kernel::time::SimDuration;
 
-/// Most strikes of such faults in a run: each is planned before the run starts.
-const STRIKES_MAX: u64 = 1_000_000;
+/// Maximum number of activations of repeating faults per run. All of them are scheduled before the run starts.
+const ACTIVATIONS_MAX: u64 = 1_000_000;
 
-/// So many times away are drawn to see how long they take.
+/// Number of samples used to estimate the mean churn cycle.
 const SAMPLES: u64 = 4_096;
 
 pub(super) fn churn(f: &mut Fields<'_>) -> FaultKind {
-    let doc = "which nodes come and go; all are there at first";
+    let doc = "Nodes that leave and rejoin. All of them are members initially.";
     let node = f.field("node", nodes(), doc);
-    let stays = f.field("stays", law(), "how long a node stays each time");
-    let away = f.field("away", law(), "how long it is away each time");
-    let doc = "how likely a node crashes instead of leaving, so that the others have to find out";
+    let stays = f.field(
+        "stays",
+        delay_distribution(),
+        "Distribution of session lengths",
+    );
+    let away = f.field("away", delay_distribution(), "Distribution of downtimes");
+    let doc = "Probability that a node crashes instead of leaving gracefully, so that its peers must detect the failure";
     let crashes = f.field("crashes", probability().or(Probability::NEVER), doc);
-    let doc = "when it begins, since the start";
-    let from = f.field("from", time().or(Span::ZERO), doc);
-    let doc = "from this time on nobody goes any more; who is away still comes back";
+    let doc = "Start time of the churn";
+    let from = f.field("from", time().or(SimDuration::ZERO), doc);
+    let doc = "Time after which no node leaves. Absent nodes still rejoin.";
     let until = f.optional("until", time(), doc);
     if until.is_some_and(|until| until <= from) && !f.describing() {
-        let title = "this churn ends before it begins";
-        let problem = Problem::error(Code::S105, f.place_of("until"), title);
-        f.report(problem.label(format!("it begins at {from}")));
+        let title = "this churn ends before it starts";
+        let diagnostic = Diagnostic::error(Code::S105, f.place_of("until"), title);
+        f.report(diagnostic.label(format!("the churn starts at {from}")));
     }
     FaultKind::Churn {
         node,
@@ -43,26 +47,28 @@ pub(super) fn churn(f: &mut Fields<'_>) -> FaultKind {
     }
 }
 
-/// Refuses faults that strike more often than can be planned.
-pub(super) fn too_often(f: &mut Fields<'_>, read: &Scenario) {
-    let mut all: u64 = 0;
-    for fault in &read.faults {
-        let strikes = strikes(fault, read);
-        all = all.saturating_add(strikes);
-        if all > STRIKES_MAX {
-            let title = format!("this fault strikes about {strikes} times in a run");
-            let label = format!("more than {STRIKES_MAX} strikes, with those of the faults before");
-            let help = "let less time pass before `stop.at`, or more between two strikes";
-            let problem = Problem::error(Code::S105, fault.place, title).label(label);
-            return f.report(problem.help(help, Vec::new()));
+/// Rejects a scenario whose repeating faults fire too often to be scheduled.
+pub(super) fn check_activation_limit(f: &mut Fields<'_>, scenario: &Scenario) {
+    let mut total: u64 = 0;
+    for fault in &scenario.faults {
+        let activations = estimate_activations(fault, scenario);
+        total = total.saturating_add(activations);
+        if total > ACTIVATIONS_MAX {
+            let title = format!("this fault fires about {activations} times per run");
+            let label = format!(
+                "exceeds the limit of {ACTIVATIONS_MAX} activations for all faults combined"
+            );
+            let help = "reduce `stop.at` or increase the time between activations";
+            let diagnostic = Diagnostic::error(Code::S105, fault.span, title).label(label);
+            return f.report(diagnostic.help(help, Vec::new()));
         }
     }
 }
 
-/// How often a fault strikes that comes again and again, about; 0 if it does not.
-fn strikes(fault: &Fault, read: &Scenario) -> u64 {
-    let stop = read.stop.at;
-    let (begin, end, apart) = match (&fault.kind, fault.every, &fault.trigger) {
+/// Estimates the number of activations of a repeating fault. Returns 0 for other faults.
+fn estimate_activations(fault: &FaultSpec, scenario: &Scenario) -> u64 {
+    let stop = scenario.stop.at;
+    let (begin, end, period) = match (&fault.kind, fault.every, &fault.trigger) {
         (
             FaultKind::Churn {
                 stays,
@@ -74,30 +80,35 @@ fn strikes(fault: &Fault, read: &Scenario) -> u64 {
             ..,
         ) => {
             let end = until.unwrap_or(stop).min(stop);
-            let most = end.as_nanos().saturating_sub(from.as_nanos());
-            (*from, end, apart(stays, away, most))
+            let horizon = end.as_nanos().saturating_sub(from.as_nanos());
+            (*from, end, mean_cycle(stays, away, horizon))
         }
-        (_, Some(every), Some(Trigger::At(at))) => (*at, stop, every.as_nanos()),
+        (_, Some(every), Some(TriggerSpec::At(at))) => (*at, stop, every.as_nanos()),
         _ => return 0,
     };
-    let nodes = fault.kind.nodes().map_or(1, |nodes| nodes.size(read.nodes));
-    let long = end.as_nanos().saturating_sub(begin.as_nanos());
-    nodes.saturating_mul(long / apart.max(1))
+    let nodes = fault
+        .kind
+        .nodes()
+        .map_or(1, |nodes| nodes.size(scenario.nodes));
+    let duration = end.as_nanos().saturating_sub(begin.as_nanos());
+    nodes.saturating_mul(duration / period.max(1))
 }
 
-/// The mean time between two departures of a node, where none counts for more than `most` nanoseconds. In a time `most` there are
-/// at least `most / mean` of them in the mean, and at most twice as many, whatever the laws (Erickson 1973).
-fn apart(stays: &Delay, away: &Delay, most: u64) -> u64 {
+/// Returns the mean time between two departures of a node, with each sample truncated at `horizon` nanoseconds.
+///
+/// For any distributions, the expected number of departures within `horizon` is between `horizon / mean` and twice that
+/// value (Erickson 1973).
+fn mean_cycle(stays: &Delay, away: &Delay, horizon: u64) -> u64 {
     let (Ok(stays), Ok(away)) = (stays.sampler(), away.sampler()) else {
-        return most; // That is reported already.
+        return horizon; // The invalid distribution has already been reported.
     };
-    let key = Key::new(0, Purpose::Fault);
+    let key = DrawKey::new(0, Purpose::Fault);
     let sum: u128 = (0..SAMPLES)
         .map(|time| {
             let draws = key.at(time, 0);
-            let both = stays.sample(draws, 0).saturating_add(away.sample(draws, 1));
-            u128::from(both.as_nanos().min(most))
+            let cycle = stays.sample(draws, 0).saturating_add(away.sample(draws, 1));
+            u128::from(cycle.as_nanos().min(horizon))
         })
         .sum();
-    u64::try_from(sum / u128::from(SAMPLES)).unwrap_or(most)
+    u64::try_from(sum / u128::from(SAMPLES)).unwrap_or(horizon)
 }

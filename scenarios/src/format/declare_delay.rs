@@ -1,87 +1,95 @@
-//! The declaration of laws of delay, wherever one is chosen.
+//! Declares the delay distributions, which several fields share.
 
 use crate::reader::choices::{Reader, words};
+use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::fields::Fields;
 use crate::reader::forms::{Built, list};
-use crate::reader::leaves::{number, time};
-use crate::reader::problem::{Code, Problem};
+use crate::reader::scalars::{number, time};
 use sim_core::kernel::random::{Delay, DelayError};
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 words! {
-    pub(super) LAWS: Reader<Delay> = {
-        noun: "law of delay",
+    pub(super) DISTRIBUTIONS: Reader<Delay> = {
+        noun: "delay distribution",
         told_by: "list delays",
         around: "network: (latency: ..)",
         plain: "Fixed",
     }
-    /// every copy takes as long
+    /// Constant delay
     "Fixed(\"10ms\")" => |f| {
         f.positional();
-        Delay::Fixed(f.field("delay", time(), "always the same"))
+        Delay::Fixed(f.field("delay", time(), "Constant delay"))
     },
-    /// anything from the shortest to the longest, all as likely
+    /// Uniform distribution between a minimum and a maximum
     "Uniform(\"1ms\", \"5ms\")" => |f| {
         f.positional();
         Delay::Uniform {
-            min: f.field("min", time(), "the shortest"),
-            max: f.field("max", time(), "the longest"),
+            min: f.field("min", time(), "Minimum delay"),
+            max: f.field("max", time(), "Maximum delay"),
         }
     },
-    /// often short, now and then long
+    /// Exponential distribution: mostly short delays, occasionally long ones
     "Exponential(mean: \"10ms\", max: \"1s\")" => |f| Delay::Exponential {
-        mean: f.field("mean", time(), "on average, before clamping"),
+        mean: f.field("mean", time(), "Mean before clamping"),
         min: min(f),
         max: max(f),
     },
-    /// a bell around the mean
+    /// Normal (Gaussian) distribution
     "Normal(mean: \"50ms\", sd: \"10ms\")" => |f| Delay::Normal {
-        mean: f.field("mean", time(), "the centre"),
-        sd: f.field("sd", time(), "the standard deviation"),
+        mean: f.field("mean", time(), "Mean before clamping"),
+        sd: f.field("sd", time(), "Standard deviation"),
         min: min(f),
         max: max(f),
     },
-    /// a bell with a long tail, as measured in real networks
+    /// Log-normal distribution, with the long tail that is typical of real networks
     "LogNormal(median: \"20ms\", p99: \"120ms\")" => |f| Delay::LogNormal {
-        median: f.field("median", time(), "half of the copies take at most this"),
-        p99: f.field("p99", time(), "99 of 100 take at most this"),
+        median: f.field("median", time(), "Median delay"),
+        p99: f.field("p99", time(), "99th percentile of the delay"),
         min: min(f),
         max: max(f),
     },
-    /// a tail so heavy that extremes decide
+    /// Pareto distribution, with a heavy tail in which extreme values dominate
     "Pareto(scale: \"5ms\", shape: 1.5, max: \"10s\")" => |f| Delay::Pareto {
-        scale: f.field("scale", time(), "the shortest"),
-        shape_ppm: millionths(f.field("shape", number(0.000_001..=1000.0), "the larger, the shorter the tail")),
+        scale: f.field("scale", time(), "Minimum delay"),
+        shape_ppm: to_ppm(f.field("shape", number(0.000_001..=1000.0), "Tail index. Larger values give a lighter tail.")),
         max: max(f),
     },
-    /// one of those that were measured, all as likely
+    /// Uniform choice from a list of measured delays
     "Empirical([\"1ms\", \"1ms\", \"2ms\", \"40ms\"])" => |f| {
         f.positional();
-        let doc = "as measured, each as likely; one that is named twice is twice as likely";
+        let doc = "Measured delays. Each entry is equally likely, so repeating a value increases its weight.";
         Delay::Empirical(f.field("delays", list(time()).required(), doc).into())
     },
 }
 
-fn min(f: &mut Fields<'_>) -> Span {
-    f.field("min", time().or(Span::ZERO), "what is shorter becomes this")
+fn min(f: &mut Fields<'_>) -> SimDuration {
+    f.field(
+        "min",
+        time().or(SimDuration::ZERO),
+        "Lower bound. Shorter samples are clamped to it.",
+    )
 }
 
-fn max(f: &mut Fields<'_>) -> Option<Span> {
-    f.optional("max", time(), "what is longer becomes this")
+fn max(f: &mut Fields<'_>) -> Option<SimDuration> {
+    f.optional(
+        "max",
+        time(),
+        "Upper bound. Longer samples are clamped to it.",
+    )
 }
 
-/// A law of delay: `Uniform("1ms", "5ms")`.
+/// Returns a parser for a delay distribution, such as `Uniform("1ms", "5ms")`.
 #[must_use]
-pub fn law() -> Built<fn(&mut Fields<'_>) -> Delay> {
-    LAWS.built(delay)
+pub fn delay_distribution() -> Built<fn(&mut Fields<'_>) -> Delay> {
+    DISTRIBUTIONS.built(delay)
 }
 
 fn delay(f: &mut Fields<'_>) -> Delay {
-    let before = f.cx.count();
-    let delay = LAWS.meant(f.name())(f);
-    // What is missing reads as zero, and has been reported.
+    let errors_before = f.cx.count();
+    let delay = DISTRIBUTIONS.meant(f.name())(f);
+    // Skip validation after an error, because missing fields are read as zero.
     if !f.describing()
-        && f.cx.count() == before
+        && f.cx.count() == errors_before
         && let Err(error) = delay.sampler()
     {
         let field = match error {
@@ -89,21 +97,21 @@ fn delay(f: &mut Fields<'_>) -> Delay {
             | DelayError::Order { field, .. }
             | DelayError::Empty { field } => field,
         };
-        let place = match f.has(field) {
+        let span = match f.has(field) {
             true => f.place_of(field),
             false => f.place(),
         };
-        let problem = Problem::error(Code::S105, place, "there is no such delay");
-        f.report(problem.label(error.to_string()));
+        let diagnostic = Diagnostic::error(Code::S105, span, "invalid delay distribution");
+        f.report(diagnostic.label(error.to_string()));
     }
     delay
 }
 
-fn millionths(number: f64) -> u32 {
+fn to_ppm(number: f64) -> u32 {
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
-        reason = "from 1 to 1e9"
+        reason = "the value is between 1 and 1e9"
     )]
     let ppm = (number * 1e6).round() as u32;
     ppm

@@ -1,235 +1,248 @@
-//! The declaration of `links`.
+//! Declares the `links` field.
 
 use super::batching::batching;
-use super::entry::{ConfiguredProtocol, Need};
-use super::links::{Guarantee, Layer, Links, Retries};
-use super::network::Network;
-use super::recorded::Recording;
-use super::scenario::Places;
+use super::entry::{LinkGuarantee, ProtocolWithEntry};
+use super::links::{AssumedGuarantee, LinkLayerSpec, LinkSpec, RetransmitSettings};
+use super::network::NetworkSpec;
+use super::recorded::NetworkRecording;
+use super::scenario::FieldSpans;
 use crate::reader::choices::{Reader, words};
+use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::fields::Fields;
 use crate::reader::forms::{Built, Form, structure};
-use crate::reader::leaves::{flag, time, time_above_zero, whole};
-use crate::reader::place::Place;
-use crate::reader::problem::{Code, Problem};
-use sim_core::kernel::time::Span;
+use crate::reader::scalars::{flag, time, time_above_zero, whole};
+use crate::reader::source_span::SourceSpan;
+use sim_core::kernel::time::SimDuration;
 
 words! {
-    LAYERS: Reader<Layer> = {
-        noun: "kind of links",
+    LAYERS: Reader<LinkLayerSpec> = {
+        noun: "link type",
         told_by: "list links",
         around: "links: ..",
     }
-    /// the network as it is: messages may be lost, doubled and reordered
+    /// The raw network, which may lose, duplicate and reorder messages
     "FairLoss" => |f| {
-        let doc = "messages to one node wait for others to go with them; without it, each goes by itself, at once";
+        let doc = "Combine messages to the same node into batches. By default, each message is sent immediately.";
         let batching = f.optional("batching", structure(batching), doc);
-        batching.map_or(Layer::FairLoss, Layer::Batching)
+        batching.map_or(LinkLayerSpec::FairLoss, LinkLayerSpec::Batching)
     },
-    /// everything is sent again and again
+    /// Retransmits every message periodically
     "Stubborn(every: \"100ms\")" => |f| {
-        let every = time_above_zero().or(Span::from_millis(100));
-        let doc = "until the receiver has acknowledged it, and not for ever";
-        Layer::Stubborn {
-            every: f.field("every", every, "how often everything is sent again"),
+        let every = time_above_zero().or(SimDuration::from_millis(100));
+        let doc = "Stop retransmitting a message once it is acknowledged";
+        LinkLayerSpec::Stubborn {
+            every: f.field("every", every, "Retransmission interval"),
             acks: f.field("acks", flag().or(false), doc),
         }
     },
-    /// acknowledgements, repeated sending, each message delivered once
-    "Reliable" => |f| Layer::Reliable(retries(f)),
-    /// reliable even if the receiver crashes and recovers: it writes down what it delivers
-    "Logged" => |f| Layer::Logged(retries(f)),
-    /// reliable, and in the order of sending
-    "Fifo(rto: \"50ms\")" => |f| Layer::Fifo(retries(f)),
-    /// reliable, and nobody speaks in another's name
-    "Authenticated(attempts: 20)" => |f| Layer::Authenticated(retries(f)),
+    /// Delivers each message exactly once, using acknowledgments and retransmission
+    "Reliable" => |f| LinkLayerSpec::Reliable(retries(f)),
+    /// Reliable even if the receiver crashes and recovers, because delivered messages are persisted
+    "Logged" => |f| LinkLayerSpec::Logged(retries(f)),
+    /// Reliable, with delivery in send order
+    "Fifo(rto: \"50ms\")" => |f| LinkLayerSpec::Fifo(retries(f)),
+    /// Reliable, and the sender cannot be forged
+    "Authenticated(attempts: 20)" => |f| LinkLayerSpec::Authenticated(retries(f)),
 }
 
 words! {
-    /// Besides all layers, which are built.
-    LINKS: Reader<Links> = {
+    /// The options for `links` in addition to the link layers in `LAYERS`.
+    LINKS: Reader<LinkSpec> = {
         around: "links: ..",
         like: Some(&LAYERS.vocabulary),
     }
-    /// links as in a textbook: what they guarantee holds, at no cost
+    /// Textbook links, whose guarantee is assumed to hold at no message cost
     "Assumed(Reliable)" => |f| {
         f.positional();
-        let doc = "what holds without a single message more";
-        Links::Assumed(f.field("guarantee", GUARANTEES.choice(), doc))
+        let doc = "Guarantee that is assumed to hold without extra messages";
+        LinkSpec::Assumed(f.field("guarantee", GUARANTEES.choice(), doc))
     },
-    /// links weaker than the protocol needs, on purpose, to see what breaks
+    /// Links that are deliberately weaker than the protocol requires, to show which properties fail
     "Weaker(FairLoss)" => |f| {
         f.positional();
-        Links::Weaker(f.field("layer", LAYERS.form(), "less than the protocol needs, on purpose"))
+        LinkSpec::Weaker(f.field("layer", LAYERS.form(), "Link type that is weaker than the protocol requires"))
     },
 }
 
 words! {
-    GUARANTEES: Guarantee = {
+    GUARANTEES: AssumedGuarantee = {
         around: "links: Assumed(..)",
     }
-    /// nothing is lost or duplicated
-    "Reliable" => Guarantee::Reliable,
-    /// nor does it arrive out of order
-    "Fifo" => Guarantee::Fifo,
-    /// nothing is lost or duplicated, and nobody speaks in another's name
-    "Authenticated" => Guarantee::Authenticated,
+    /// Messages are neither lost nor duplicated
+    "Reliable" => AssumedGuarantee::Reliable,
+    /// Reliable, with delivery in send order
+    "Fifo" => AssumedGuarantee::Fifo,
+    /// Reliable, and the sender cannot be forged
+    "Authenticated" => AssumedGuarantee::Authenticated,
 }
 
-/// Which links the protocol gets, and whether it can live with them.
+/// Parses `links` and checks that they meet the protocol's requirements.
 pub(super) fn links(
     f: &mut Fields<'_>,
-    protocol: Option<&ConfiguredProtocol<'_>>,
-    network: &Network,
-    places: &Places,
-) -> Links {
-    let needs = protocol.map_or(Need::FairLoss, |(entry, _)| entry.needs());
+    protocol: Option<&ProtocolWithEntry<'_>>,
+    network: &NetworkSpec,
+    spans: &FieldSpans,
+) -> LinkSpec {
+    let required = protocol.map_or(LinkGuarantee::FairLoss, |(entry, _)| entry.required_links());
     let default = if f.describing() {
-        "what the protocol needs, built"
+        "the link type that the protocol requires"
     } else {
-        needs.name()
+        required.name()
     };
-    let place = f.place_of("links");
-    let doc = "what lies between the protocol and the network";
+    let span = f.place_of("links");
+    let doc = "Link layer between the protocol and the network";
     let names = LAYERS.names().chain(LINKS.names()).collect();
     let form = Built::new(names, Some(&LINKS.vocabulary), |f| {
         match LAYERS.names().any(|name| name == f.name()) {
-            true => Links::Built(LAYERS.meant(f.name())(f)),
+            true => LinkSpec::Built(LAYERS.meant(f.name())(f)),
             false => LINKS.meant(f.name())(f),
         }
     });
     let read = f.field("links", form.or(default).checked(), doc);
-    let links = read.unwrap_or(Links::Built(Layer::FairLoss));
-    if read.is_some() && !matches!(links, Links::Weaker(_)) {
-        let name = protocol.map_or("", |(entry, _)| entry.about().name);
-        if !links.promise().is_at_least(needs) {
-            too_weak(f, place, name, needs, links);
+    let links = read.unwrap_or(LinkSpec::Built(LinkLayerSpec::FairLoss));
+    if read.is_some() && !matches!(links, LinkSpec::Weaker(_)) {
+        let name = protocol.map_or("", |(entry, _)| entry.info().name);
+        if !links.guarantee().implies(required) {
+            report_weak_links(f, span, name, required, links);
         }
     }
-    if let (Links::Weaker(layer), false) = (links, f.describing())
+    if let (LinkSpec::Weaker(layer), false) = (links, f.describing())
         && read.is_some()
-        && layer.promise().is_at_least(needs)
+        && layer.guarantee().implies(required)
     {
         let title = format!(
-            "{} links are not weaker than the protocol needs",
-            layer.promise().name()
+            "{} links are not weaker than the protocol requires",
+            layer.guarantee().name()
         );
-        let problem = Problem::error(Code::S121, place, title).label("they are enough");
-        f.report(problem.help(format!("write `links: {layer}`"), Vec::new()));
+        let diagnostic =
+            Diagnostic::error(Code::S121, span, title).label("these links are sufficient");
+        f.report(diagnostic.help(format!("write `links: {layer}`"), Vec::new()));
     }
     if links.is_assumed() && !f.describing() {
-        beside_faults(f, place, links, network, places);
+        check_assumed_links(f, span, links, network, spans);
     }
     links
 }
 
-fn retries(f: &mut Fields<'_>) -> Retries {
-    let doc =
-        "after what time a message is sent again; without it, a time that follows what is measured";
+fn retries(f: &mut Fields<'_>) -> RetransmitSettings {
+    let doc = "Retransmission timeout. By default, it adapts to the measured round-trip time.";
     let rto = f.optional("rto", time(), doc);
-    if rto == Some(Span::ZERO) {
-        f.zero("rto", "this would never come to an end");
+    if rto == Some(SimDuration::ZERO) {
+        f.zero(
+            "rto",
+            "the link would retransmit forever without time advancing",
+        );
     }
-    let doc = "how often a message is sent at most; without it, until it is acknowledged";
+    let doc = "Maximum number of transmissions per message. Default: unlimited.";
     let attempts = f.optional("attempts", whole(1..=u32::MAX), doc);
-    let doc = "as many messages are under way at once as the network takes, as with TCP (congestion window); else up to 1024";
+    let doc = "Limit messages in flight with a TCP-style congestion window. Otherwise, the limit is 1024.";
     let congestion = f.optional("congestion", flag(), doc) == Some(true);
-    Retries {
+    RetransmitSettings {
         rto,
         attempts,
         congestion,
     }
 }
 
-/// Reports links that promise less than the protocol needs.
-fn too_weak(f: &mut Fields<'_>, place: Place, name: &str, needs: Need, links: Links) {
-    let why = match links.promise() {
-        Need::FairLoss => "FairLoss may lose messages",
-        Need::Stubborn => "Stubborn links deliver a message again and again",
-        _ if needs == Need::Logged => "these forget what they delivered when a node crashes",
-        _ if needs == Need::Fifo => "on these messages overtake each other",
-        _ if needs == Need::Authenticated => "on these anybody can speak in another's name",
-        _ => "these stop once a message has been delivered",
+/// Reports that the links are weaker than the protocol requires.
+fn report_weak_links(
+    f: &mut Fields<'_>,
+    span: SourceSpan,
+    name: &str,
+    required: LinkGuarantee,
+    links: LinkSpec,
+) {
+    let reason = match links.guarantee() {
+        LinkGuarantee::FairLoss => "FairLoss links may lose messages",
+        LinkGuarantee::Stubborn => "Stubborn links deliver duplicates",
+        _ if required == LinkGuarantee::Logged => {
+            "these links lose track of delivered messages when a node crashes"
+        }
+        _ if required == LinkGuarantee::Fifo => "these links may reorder messages",
+        _ if required == LinkGuarantee::Authenticated => "these links allow forged senders",
+        _ => "these links stop retransmitting after delivery",
     };
-    let needed = needs.name();
-    let title = format!("`{name}` needs {needed} links, and {why}");
-    let problem = Problem::error(Code::S121, place, title).label("too weak");
+    let needed = required.name();
+    let title = format!("`{name}` requires {needed} links, but {reason}");
+    let diagnostic = Diagnostic::error(Code::S121, span, title).label("too weak");
     let assumed = GUARANTEES.names().any(|known| known == needed);
     let weaker = match links {
-        Links::Built(layer) => layer.to_string(),
-        _ => links.promise().name().to_owned(),
+        LinkSpec::Built(layer) => layer.to_string(),
+        _ => links.guarantee().name().to_owned(),
     };
     let help = if assumed {
         format!(
-            "`{needed}` builds them, `Assumed({needed})` assumes them, `Weaker({weaker})` goes without on purpose"
+            "use `{needed}` to simulate such links, `Assumed({needed})` to assume them, or `Weaker({weaker})` to allow weaker links"
         )
     } else {
-        format!("`{needed}` builds them, `Weaker({weaker})` goes without on purpose")
+        format!(
+            "use `{needed}` to simulate such links, or `Weaker({weaker})` to allow weaker links"
+        )
     };
-    f.report(problem.help(help, Vec::new()));
+    f.report(diagnostic.help(help, Vec::new()));
 }
 
-/// Reports what a perfect network does not do.
-fn beside_faults(
+/// Reports loss, duplication and corruption settings, which contradict assumed links.
+fn check_assumed_links(
     f: &mut Fields<'_>,
-    place: Place,
-    links: Links,
-    network: &Network,
-    places: &Places,
+    span: SourceSpan,
+    links: LinkSpec,
+    network: &NetworkSpec,
+    spans: &FieldSpans,
 ) {
-    let built = links.promise().name();
-    let mut found = Vec::new();
-    let everywhere = &network.everywhere;
-    found.extend(
-        (!everywhere.loss.is_never()).then(|| ("loss", everywhere.loss.to_string(), places.loss)),
+    let built = links.guarantee().name();
+    let mut conflicts = Vec::new();
+    let default_channel = &network.default_channel;
+    conflicts.extend(
+        (!default_channel.loss.is_never())
+            .then(|| ("loss", default_channel.loss.to_string(), spans.loss)),
     );
     for (field, p, at) in [
-        ("duplicate", everywhere.duplicate, places.duplicate),
-        ("corrupt", everywhere.corrupt, places.corrupt),
+        ("duplicate", default_channel.duplicate, spans.duplicate),
+        ("corrupt", default_channel.corrupt, spans.corrupt),
     ] {
-        found.extend((!p.is_never()).then(|| (field, p.to_string(), at)));
+        conflicts.extend((!p.is_never()).then(|| (field, p.to_string(), at)));
     }
-    let loses =
-        |recorded: &Option<Recording>| recorded.as_ref().is_some_and(|it| it.conditions.loses());
+    let loses = |recorded: &Option<NetworkRecording>| {
+        recorded.as_ref().is_some_and(|it| it.conditions.is_lossy())
+    };
     let mut recorded = Vec::new();
-    recorded.extend(loses(&everywhere.recorded).then_some(place));
+    recorded.extend(loses(&default_channel.recorded).then_some(span));
     for entry in &network.between {
-        let differs = &entry.differs;
-        recorded.extend(loses(&differs.recorded).then_some(entry.place));
-        if let Some(loss) = differs.loss.filter(|loss| !loss.is_never()) {
-            found.push(("loss", loss.to_string(), Some(entry.place)));
+        let changes = &entry.changes;
+        recorded.extend(loses(&changes.recorded).then_some(entry.span));
+        if let Some(loss) = changes.loss.filter(|loss| !loss.is_never()) {
+            conflicts.push(("loss", loss.to_string(), Some(entry.span)));
         }
         for (field, p) in [
-            ("duplicate", differs.duplicate),
-            ("corrupt", differs.corrupt),
+            ("duplicate", changes.duplicate),
+            ("corrupt", changes.corrupt),
         ] {
             if let Some(p) = p.filter(|p| !p.is_never()) {
-                found.push((field, p.to_string(), Some(entry.place)));
+                conflicts.push((field, p.to_string(), Some(entry.span)));
             }
         }
     }
-    let choose = format!(
-        "write `links: {built}` for links that are built, or `links: Weaker(FairLoss)` to see what breaks"
+    let alternatives = format!(
+        "write `links: {built}` to simulate the link layer, or `links: Weaker(FairLoss)` to see which properties fail"
     );
-    for place in recorded {
-        let title = format!(
-            "{links} cannot stand beside a network that lost messages when it was recorded"
-        );
-        let problem = Problem::error(Code::S121, place, title);
+    for span in recorded {
+        let title = format!("{links} is incompatible with a recording that contains message loss");
+        let diagnostic = Diagnostic::error(Code::S121, span, title);
         f.report(
-            problem
-                .label("the network is taken to be perfect here")
-                .help(&choose, Vec::new()),
+            diagnostic
+                .label("this assumes a perfect network")
+                .help(&alternatives, Vec::new()),
         );
     }
-    for (field, value, at) in found {
-        let title = format!("{links} cannot stand beside a {field} of {value}");
-        let mut problem = Problem::error(Code::S121, place, title)
-            .label("the network is taken to be perfect here");
+    for (field, value, at) in conflicts {
+        let title = format!("{links} is incompatible with `{field}: {value}`");
+        let mut diagnostic =
+            Diagnostic::error(Code::S121, span, title).label("this assumes a perfect network");
         if let Some(at) = at {
-            problem = problem.also(at, format!("{field} is {value}"));
+            diagnostic = diagnostic.also(at, format!("{field} is {value}"));
         }
-        let help = format!("leave out `{field}`, or {choose}");
-        f.report(problem.help(help, Vec::new()));
+        let help = format!("remove `{field}`, or {alternatives}");
+        f.report(diagnostic.help(help, Vec::new()));
     }
 }

@@ -1,76 +1,78 @@
-//! The declaration of `network` and `timing`.
+//! Declares the `network` and `timing` fields.
 
-use super::declare_delay::law;
+use super::declare_delay::delay_distribution;
 use super::declare_regions::regions;
-use super::network::{Between, ChannelChanges, ChannelModel, Network, Timing};
+use super::network::{ChannelChanges, ChannelOverride, ChannelSpec, NetworkSpec, Timing};
 use super::nodes::nodes;
-use super::recorded::{Recording, recording};
-use super::single::{Delivery, Expiry, Late, SingleMessage};
+use super::recorded::{NetworkRecording, recording};
+use super::scripted::{DelayedMessage, MessageSelector, ScriptedDelivery, ScriptedTimer};
 use crate::reader::choices::{Reader, words};
+use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::fields::Fields;
 use crate::reader::file::file;
 use crate::reader::forms::{Built, Form, Leaf, either, list, structure};
-use crate::reader::leaves::{flag, probability, quoted, size, time, time_above_zero};
-use crate::reader::problem::{Code, Problem};
 use crate::reader::rate::rate;
+use crate::reader::scalars::{flag, probability, quoted, size, time, time_above_zero};
 use crate::reader::words::{shown, similar};
 use sim_core::kernel::random::{Delay, Probability};
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 use sim_core::sim::Loss;
 use std::fmt::Display;
 use std::str::FromStr;
 
-/// What may wait when nothing else is said.
-const QUEUE: u64 = 64 << 10;
+/// Default queue capacity in bytes.
+const DEFAULT_QUEUE_BYTES: u64 = 64 << 10;
 
-/// What happens to a message on its way.
-pub(super) fn network(f: &mut Fields<'_>) -> Network {
+/// Parses the fields of `network`.
+pub(super) fn network(f: &mut Fields<'_>) -> NetworkSpec {
     let written = channel(f, true);
-    let limited = is_said(f);
-    let everywhere = written.over(&ChannelModel {
-        latency: Delay::Fixed(Span::from_millis(1)),
+    let limited = may_limit_bandwidth(f);
+    let default_channel = written.apply_to(&ChannelSpec {
+        latency: Delay::Fixed(SimDuration::from_millis(1)),
         loss: Loss::NEVER,
         duplicate: Probability::NEVER,
         corrupt: Probability::NEVER,
         fifo: false,
         bandwidth: None,
         recorded: None,
-        queue: QUEUE,
+        queue: DEFAULT_QUEUE_BYTES,
     });
-    let doc = "frames carry one, so that what is corrupted is dropped";
+    let doc = "Add a checksum to each frame, so that corrupted frames are dropped";
     let checksum = f.field("checksum", flag().or(true), doc);
-    let doc = "other values of the fields above (but `checksum`) between some nodes; the last entry for a link wins";
-    let entries = list(structure(|f| differing(f, limited)));
+    let doc = "Per-link overrides for the fields above, except `checksum`. The last matching entry takes precedence.";
+    let entries = list(structure(|f| channel_override(f, limited)));
     let mut between = f.field("between", entries, doc);
     let texts = f.item_lines("between");
-    let said = f.numbers("between").zip(texts);
-    for (entry, (index, text)) in between.iter_mut().zip(said) {
+    let positions = f.numbers("between").zip(texts);
+    for (entry, (index, text)) in between.iter_mut().zip(positions) {
         (entry.index, entry.text) = (index, text);
     }
-    let doc = "how far the nodes are from each other, besides `latency`, which may be what varies";
+    let doc =
+        "Latencies between regions. They are added to `latency`, which can then model jitter.";
     let regions = f.optional("regions", structure(regions), doc);
-    let doc = "the only messages that arrive, and when, twice if one is named twice; what else is said of the network and the links is set aside, but for `fifo`";
+    let doc = "Delivery script. Only the listed messages arrive, and a message listed twice is duplicated. Overrides all \
+        network and link settings except `fifo`.";
     let deliver = f.optional("deliver", list(delivery()), doc);
-    let doc = "single messages that take longer than others, each with how much";
+    let doc = "Individual messages to delay, each with its extra delay";
     let late = f.optional("late", list(late()), doc).unwrap_or_default();
     for message in late.iter().map(|late| &late.message) {
         let nodes = f.cluster_size();
         let last = message.from.max(message.to);
         if last >= nodes && !f.describing() {
             let title = format!("node {last} does not exist");
-            let problem = Problem::error(Code::S120, f.place_of("late"), title);
+            let diagnostic = Diagnostic::error(Code::S120, f.place_of("late"), title);
             let label = format!("nodes are numbered 0 to {}", nodes - 1);
-            f.cluster_problem(problem.label(label));
+            f.report_with_cluster_size(diagnostic.label(label));
         }
     }
     if deliver.is_some() && !late.is_empty() {
-        let title = "`late` makes no difference where `deliver` says what arrives, and when";
-        let problem = Problem::error(Code::S103, f.place_of("late"), title);
-        let help = "write the times into `deliver`: \"0->2 Vote #1 at 5ms\"";
-        f.report(problem.label("never looked at").help(help, Vec::new()));
+        let title = "`late` has no effect when `deliver` is set";
+        let diagnostic = Diagnostic::error(Code::S103, f.place_of("late"), title);
+        let help = "put the delivery times in `deliver`, as in \"0->2 Vote #1 at 5ms\"";
+        f.report(diagnostic.label("unused field").help(help, Vec::new()));
     }
-    Network {
-        everywhere,
+    NetworkSpec {
+        default_channel,
         checksum,
         between,
         regions: regions.flatten(),
@@ -79,101 +81,110 @@ pub(super) fn network(f: &mut Fields<'_>) -> Network {
     }
 }
 
-/// `"0->2 Vote #1 at 5ms"`
-fn delivery() -> Leaf<Delivery> {
-    let none = Delivery {
-        message: NOBODY,
+/// Returns a parser for a scripted delivery, such as `"0->2 Vote #1 at 5ms"`.
+fn delivery() -> Leaf<ScriptedDelivery> {
+    let placeholder = ScriptedDelivery {
+        message: PLACEHOLDER_MESSAGE,
         at: None,
     };
-    single(
+    script_entry(
         "message",
-        none,
-        "is no message that arrives",
-        "write it like \"0->2 Vote #1 at 5ms\": the first Vote from 0 to 2; the time may be left out",
+        placeholder,
+        "is not a valid message delivery",
+        "for example, \"0->2 Vote #1 at 5ms\" delivers the first Vote from node 0 to node 2; the time is optional",
     )
 }
 
-/// `"0->2 Vote #1 by 200ms"`
-fn late() -> Leaf<Late> {
-    let none = Late {
-        message: NOBODY,
-        by: Span::ZERO,
+/// Returns a parser for a delayed message, such as `"0->2 Vote #1 by 200ms"`.
+fn late() -> Leaf<DelayedMessage> {
+    let placeholder = DelayedMessage {
+        message: PLACEHOLDER_MESSAGE,
+        by: SimDuration::ZERO,
     };
-    single(
+    script_entry(
         "message",
-        none,
-        "is no message that is late",
-        "write it like \"0->2 Vote #1 by 200ms\": the first Vote from 0 to 2 takes so much longer",
+        placeholder,
+        "is not a valid message delay",
+        "for example, \"0->2 Vote #1 by 200ms\" delays the first Vote from node 0 to node 2 by 200ms",
     )
 }
 
-/// `"0 election at 150ms"`
-fn expiry() -> Leaf<Expiry> {
-    let none = Expiry {
+/// Returns a parser for a scripted timer, such as `"0 election at 150ms"`.
+fn expiry() -> Leaf<ScriptedTimer> {
+    let placeholder = ScriptedTimer {
         node: 0,
         kind: String::new(),
-        at: Span::ZERO,
+        at: SimDuration::ZERO,
     };
-    single(
+    script_entry(
         "timer",
-        none,
-        "is no timer that runs out",
-        "write it like \"0 election at 150ms\": the timer of node 0 whose name begins with election",
+        placeholder,
+        "is not a valid timer expiration",
+        "for example, \"0 election at 150ms\" fires the timer of node 0 whose name starts with `election`",
     )
 }
 
-const NOBODY: SingleMessage = SingleMessage {
+const PLACEHOLDER_MESSAGE: MessageSelector = MessageSelector {
     from: 0,
     to: 0,
     kind: String::new(),
     number: 1,
 };
 
-fn single<T: FromStr + Display + Clone + 'static>(
+fn script_entry<T: FromStr + Display + Clone + 'static>(
     kind: &'static str,
-    none: T,
-    wrong: &'static str,
+    placeholder: T,
+    error: &'static str,
     help: &'static str,
 ) -> Leaf<T> {
-    Leaf::new(kind, none, quoted, move |at, raw| {
+    Leaf::new(kind, placeholder, quoted, move |at, raw| {
         let text = at.text(raw)?;
-        let single = text.parse().ok();
-        if single.is_none() {
-            let title = format!("`{}` {wrong}", shown(&text));
-            let problem = Problem::error(Code::S105, raw.place, title);
-            at.f.report(problem.label("which one?").help(help, Vec::new()));
+        let parsed = text.parse().ok();
+        if parsed.is_none() {
+            let title = format!("`{}` {error}", shown(&text));
+            let diagnostic = Diagnostic::error(Code::S105, raw.place, title);
+            at.f.report(diagnostic.label("invalid syntax").help(help, Vec::new()));
         }
-        single
+        parsed
     })
 }
 
-/// One entry of `between`. `limited` if something says how much passes everywhere.
-fn differing(f: &mut Fields<'_>, limited: bool) -> Between {
-    let before = f.cx.count();
-    let from = f.field("from", nodes(), "which senders");
-    let to = f.field("to", nodes(), "which receivers");
-    let both = f.field("both", flag().or(false), "in the other direction too");
-    let differs = channel(f, false);
-    if !f.describing() && differs == ChannelChanges::default() && f.cx.count() == before {
-        let problem = Problem::error(Code::S103, f.place(), "nothing differs between these nodes");
-        f.report(problem.label("like everywhere").help(
-            "write one of `latency`, `loss`, `duplicate`, `corrupt`, `fifo`, `bandwidth`, `recorded`, `queue`",
+/// Parses one entry of `between`. `limited` is true if the default channel may have a bandwidth limit.
+fn channel_override(f: &mut Fields<'_>, limited: bool) -> ChannelOverride {
+    let errors_before = f.cx.count();
+    let from = f.field("from", nodes(), "Senders");
+    let to = f.field("to", nodes(), "Receivers");
+    let both = f.field(
+        "both",
+        flag().or(false),
+        "Also apply the override in the reverse direction",
+    );
+    let changes = channel(f, false);
+    if !f.describing() && changes == ChannelChanges::default() && f.cx.count() == errors_before {
+        let diagnostic = Diagnostic::error(
+            Code::S103,
+            f.place(),
+            "this `between` entry overrides nothing",
+        );
+        f.report(diagnostic.label("same as the default channel").help(
+            "add one of `latency`, `loss`, `duplicate`, `corrupt`, `fifo`, `bandwidth`, `recorded`, `queue`",
             Vec::new(),
         ));
     }
-    needless_queue(f, limited);
-    Between {
+    check_queue_is_used(f, limited);
+    ChannelOverride {
         index: 0,
         from,
         to,
         both,
-        differs,
+        changes,
         text: String::new(),
-        place: f.place(),
+        span: f.place(),
     }
 }
 
-/// What one direction of a link does to a copy: with all defaults `everywhere`, else only what is written.
+/// Parses the settings of a channel. Fills in defaults for the default channel, and returns only the specified fields
+/// for an override.
 fn channel(f: &mut Fields<'_>, everywhere: bool) -> ChannelChanges {
     fn part<F: Form>(
         f: &mut Fields<'_>,
@@ -189,42 +200,49 @@ fn channel(f: &mut Fields<'_>, everywhere: bool) -> ChannelChanges {
     }
     let all = everywhere;
     let never = || probability().or(Probability::NEVER);
-    let latency = law().or("Fixed(\"1ms\")");
-    let latency = part(f, all, "latency", latency, "how long a copy travels");
-    let loss = part(f, all, "loss", loss(), "how likely a copy is lost");
+    let latency = delay_distribution().or("Fixed(\"1ms\")");
+    let latency = part(
+        f,
+        all,
+        "latency",
+        latency,
+        "Distribution of message latencies",
+    );
+    let loss = part(f, all, "loss", loss(), "Probability that a message is lost");
     let duplicate = part(
         f,
         all,
         "duplicate",
         never(),
-        "how likely a copy arrives twice",
+        "Probability that a message is duplicated",
     );
-    let doc = "how likely some bytes of a copy change";
+    let doc = "Probability that a message is corrupted";
     let corrupt = part(f, all, "corrupt", never(), doc);
-    let doc = "copies do not overtake each other";
+    let doc = "Deliver messages in send order";
     let fifo = part(f, all, "fifo", flag().or(false), doc);
-    let doc = "how much passes; without it there is no limit";
+    let doc = "Bandwidth of each channel. Default: unlimited.";
     let bandwidth = f.optional("bandwidth", rate(), doc);
-    let doc = "how a real network fared over time: a table, or a trace of packets, repeated from the start; relative to the scenario file";
+    let doc = "File with recorded network conditions (a table or a packet trace), replayed in a loop. The path is relative to the scenario file.";
     let file = f.optional("recorded", file(), doc);
     let recorded = file.filter(|_| !f.describing());
     let recorded = recorded.and_then(|file| recording(f, &file));
-    let is_limited = recorded.as_ref().is_some_and(Recording::is_limited);
+    let is_limited = recorded.as_ref().is_some_and(NetworkRecording::is_limited);
     if is_limited && bandwidth.is_some() && !f.describing() {
         let title =
-            "`bandwidth` and `recorded` exclude each other: the recording says how much passes";
-        let problem = Problem::error(Code::S106, f.place_of("bandwidth"), title);
+            "`bandwidth` cannot be combined with a recording that already limits the bandwidth";
+        let diagnostic = Diagnostic::error(Code::S106, f.place_of("bandwidth"), title);
         f.report(
-            problem
-                .label("one of the two")
-                .also(f.place_of("recorded"), "the other"),
+            diagnostic
+                .label("specify only one")
+                .also(f.place_of("recorded"), "conflicts with this field"),
         );
     }
-    let waits = everywhere && (bandwidth.is_some() || is_limited || f.describing());
-    let doc = "how much may wait for its turn; what comes then is dropped";
-    let queue = part(f, waits, "queue", size().or(QUEUE), doc);
+    let has_queue = everywhere && (bandwidth.is_some() || is_limited || f.describing());
+    let doc =
+        "Queue capacity of a bandwidth-limited channel. Messages that do not fit are dropped.";
+    let queue = part(f, has_queue, "queue", size().or(DEFAULT_QUEUE_BYTES), doc);
     if everywhere {
-        needless_queue(f, false);
+        check_queue_is_used(f, false);
     }
     ChannelChanges {
         latency,
@@ -238,22 +256,22 @@ fn channel(f: &mut Fields<'_>, everywhere: bool) -> ChannelChanges {
     }
 }
 
-/// Does something say how much passes? What could not be read does, too.
-fn is_said(f: &Fields<'_>) -> bool {
+/// Returns whether `bandwidth` or `recorded` is present, even if its value is invalid.
+fn may_limit_bandwidth(f: &Fields<'_>) -> bool {
     f.has("bandwidth") || f.has("recorded")
 }
 
-/// Reports a queue that nothing has to wait in.
-fn needless_queue(f: &mut Fields<'_>, limited: bool) {
-    if limited || is_said(f) || !f.has("queue") {
+/// Reports a `queue` field on a channel without a bandwidth limit.
+fn check_queue_is_used(f: &mut Fields<'_>, limited: bool) {
+    if limited || may_limit_bandwidth(f) || !f.has("queue") {
         return;
     }
-    let title = "`queue` belongs to `bandwidth`, and there is none";
-    let problem = Problem::error(Code::S103, f.place_of("queue"), title);
+    let title = "`queue` has no effect without `bandwidth`";
+    let diagnostic = Diagnostic::error(Code::S103, f.place_of("queue"), title);
     f.report(
-        problem
-            .label("nothing ever waits")
-            .help("write `bandwidth: \"10Mbit/s\"` as well", Vec::new()),
+        diagnostic
+            .label("messages are never queued")
+            .help("add a limit such as `bandwidth: \"10Mbit/s\"`", Vec::new()),
     );
 }
 
@@ -261,13 +279,13 @@ words! {
     LOSSES: () = {
         around: "network: (loss: ..)",
     }
-    /// each copy by itself, with this probability
+    /// Each message is lost independently with this probability
     "0.1" => (),
-    /// in bursts: a link is good or bad, and may change before each copy
+    /// Bursty loss: a link is in a good or a bad state, and may switch before each message
     "GilbertElliott(to_bad: 0.01, to_good: 0.3)" => (),
 }
 
-/// A probability for each copy by itself, or bursts.
+/// Returns a parser for a loss model: either a probability or `GilbertElliott(..)`.
 fn loss() -> impl Form<Value = Loss> {
     let vocabulary = &LOSSES.vocabulary;
     let bursts = Built::new(LOSSES.names().skip(1).collect(), Some(vocabulary), bursts);
@@ -284,22 +302,22 @@ fn bursts(f: &mut Fields<'_>) -> Loss {
         to_bad: chance(
             "to_bad",
             probability(),
-            "how likely a good link goes bad before a copy",
+            "Probability of switching from the good state to the bad state before each message",
         ),
         to_good: chance(
             "to_good",
             probability(),
-            "how likely a bad link recovers before a copy",
+            "Probability of switching from the bad state to the good state before each message",
         ),
         good: chance(
             "good",
             probability().or(never),
-            "how likely a copy is lost while the link is good",
+            "Loss probability in the good state",
         ),
         bad: chance(
             "bad",
             probability().or(always),
-            "how likely a copy is lost while the link is bad",
+            "Loss probability in the bad state",
         ),
     }
 }
@@ -308,21 +326,21 @@ words! {
     TIMINGS: Reader<Timing> = {
         around: "timing: ..",
     }
-    /// nothing is known: any message may take any time
+    /// Message delays are unbounded
     "Asynchronous" => |_| Timing::Asynchronous,
-    /// from some time on no message takes longer than a bound
+    /// Message delays are bounded after the global stabilization time
     "PartiallySynchronous(gst: \"2s\", bound: \"50ms\")" => |f| Timing::PartiallySynchronous {
-        gst: f.field("gst", time(), "from then on the bound holds"),
-        bound: f.field("bound", time_above_zero(), "no message takes longer than this"),
+        gst: f.field("gst", time(), "Global stabilization time (GST), after which the bound holds"),
+        bound: f.field("bound", time_above_zero(), "Maximum message delay after GST"),
     },
-    /// nodes notice that a timer has run out only when this says so
+    /// Timers fire only at the scripted times
     "Written(timers: [\"0 election at 150ms\"])" => |f| Timing::Written {
-        timers: f.field("timers", list(expiry()), "the only timers that run out, by their first words or whole names, and when; none does before its time"),
+        timers: f.field("timers", list(expiry()), "The only timers that fire, each with its name (or first word) and time. A timer never fires before its deadline."),
     },
 }
 
-/// What is known of how long things take.
+/// Parses the `timing` field.
 pub(super) fn timing(f: &mut Fields<'_>) -> Timing {
-    let doc = "what is known of how long a message takes";
+    let doc = "Timing model, which defines the assumptions about message delays";
     f.field("timing", TIMINGS.form().or("Asynchronous"), doc)
 }

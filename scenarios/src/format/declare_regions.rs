@@ -1,28 +1,34 @@
-//! The declaration of `network.regions`: a table of times between places, as cloud providers and measurements publish them.
+//! Declares `network.regions`, a matrix of inter-region latencies like those that cloud providers and measurement
+//! studies publish.
 
 use std::collections::BTreeMap;
 
 use super::network::Regions;
 use crate::overlay::file::row;
 use crate::overlay::nanoseconds;
+use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::fields::Fields;
 use crate::reader::file::file;
 use crate::reader::forms::{Form, list};
-use crate::reader::leaves::{flag, text, time_above_zero};
-use crate::reader::problem::{Code, Problem};
+use crate::reader::scalars::{flag, text, time_above_zero};
 use crate::reader::words::shown;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
-/// Which regions there are, and who lives where. None if a mistake is reported.
+/// Parses the regions and the placement of nodes in them. Returns `None` after reporting an error.
 pub(super) fn regions(f: &mut Fields<'_>) -> Option<Regions> {
-    let doc = "CSV file with the latency between regions, relative to the scenario file; without a header, the regions are named after the rows, or 0, 1, ..";
+    let doc = "CSV file with the latencies between regions, relative to the scenario file. Without a header, regions are \
+        named after the row labels or numbered from 0.";
     let table = f.field("matrix", file(), doc);
-    let doc = "its times are those of a message and its answer";
+    let doc = "Treat the values as round-trip times";
     let round_trip = f.field("round_trip", flag().or(false), doc);
-    let doc = "the unit of its numbers; a time may have one of its own";
-    let unit = f.field("unit", time_above_zero().or(Span::from_millis(1)), doc);
-    let doc = "the regions of the nodes 0, 1, .., repeated from the start; without it, each region of the table in turn";
-    let placed = f.optional("of", list(text().placed()), doc);
+    let doc = "Unit of plain numbers in the matrix. A cell may specify a different unit.";
+    let unit = f.field(
+        "unit",
+        time_above_zero().or(SimDuration::from_millis(1)),
+        doc,
+    );
+    let doc = "Region of each node in order, repeated as needed. By default, nodes are assigned round-robin to all regions.";
+    let placement = f.optional("of", list(text().placed()), doc);
     let path = &table.name.written;
     if f.describing() || path.is_empty() {
         return None;
@@ -31,17 +37,17 @@ pub(super) fn regions(f: &mut Fields<'_>) -> Option<Regions> {
         Ok(read) => read,
         Err((line, problem)) => {
             let title = format!("`{}`, line {line}: {problem}", shown(path));
-            let problem = Problem::error(Code::S107, f.place_of("matrix"), title);
-            f.report(problem.label("no table of times between regions"));
+            let problem = Diagnostic::error(Code::S107, f.place_of("matrix"), title);
+            f.report(problem.label("invalid latency matrix"));
             return None;
         }
     };
-    let mut of = Vec::new();
-    for (place, name) in placed.iter().flatten() {
+    let mut node_regions = Vec::new();
+    for (span, name) in placement.iter().flatten() {
         let found = (0..).zip(&names).find(|(_, known)| *known == name);
         let Some((number, _)) = found else {
-            let title = format!("there is no region `{}`", shown(name));
-            let problem = Problem::error(Code::S102, *place, title).label("not in the table");
+            let title = format!("unknown region `{}`", shown(name));
+            let problem = Diagnostic::error(Code::S102, *span, title).label("not in the matrix");
             f.report(
                 problem
                     .suggest(name, names.iter().map(String::as_str))
@@ -49,13 +55,13 @@ pub(super) fn regions(f: &mut Fields<'_>) -> Option<Regions> {
             );
             return None;
         };
-        of.push(number);
+        node_regions.push(number);
     }
-    if of.is_empty() {
-        of = (0..).take(names.len()).collect();
+    if node_regions.is_empty() {
+        node_regions = (0..).take(names.len()).collect();
     }
     // Published tables have gaps, which matter only between regions that hold nodes.
-    let mut used: Vec<usize> = of.iter().map(|region| *region as usize).collect();
+    let mut used: Vec<usize> = node_regions.iter().map(|region| *region as usize).collect();
     used.sort();
     used.dedup();
     let mut pairs = used
@@ -66,24 +72,28 @@ pub(super) fn regions(f: &mut Fields<'_>) -> Option<Regions> {
     {
         let (from, to) = (shown(&names[from]), shown(&names[to]));
         let title = format!(
-            "`{}`: the time from `{from}` to `{to}` is missing",
+            "`{}`: the latency from `{from}` to `{to}` is missing",
             shown(path)
         );
-        let problem = Problem::error(Code::S107, f.place_of("matrix"), title);
+        let problem = Diagnostic::error(Code::S107, f.place_of("matrix"), title);
         f.report(
             problem.label("fill in this cell, or use `of` to place the nodes in other regions"),
         );
         return None;
     }
     let delays = delays.into_iter().map(Option::unwrap_or_default).collect();
-    Some(Regions { names, delays, of })
+    Some(Regions {
+        names,
+        delays,
+        node_regions,
+    })
 }
 
 /// The region names, and the latencies in row-major order with `None` for a gap.
-type Matrix = (Vec<String>, Vec<Option<Span>>);
+type Matrix = (Vec<String>, Vec<Option<SimDuration>>);
 
 /// Parses a latency table. An error is a line number and a message.
-fn matrix(text: &str, unit: Span, round_trip: bool) -> Result<Matrix, (usize, String)> {
+fn matrix(text: &str, unit: SimDuration, round_trip: bool) -> Result<Matrix, (usize, String)> {
     let text = text.trim_start_matches('\u{feff}');
     let lines = (1..)
         .zip(text.lines())
@@ -96,7 +106,7 @@ fn matrix(text: &str, unit: Span, round_trip: bool) -> Result<Matrix, (usize, St
     };
     let mut rows: Vec<_> = lines.map(split).collect::<Result<_, _>>()?;
     let Some((first_line, first)) = rows.first().cloned() else {
-        return Err((1, "there is nothing in it".to_owned()));
+        return Err((1, "the file is empty".to_owned()));
     };
     let is_time = |cell: &str| cell.is_empty() || delay(cell, unit, round_trip).is_some();
     let labels: Vec<String> = rows
@@ -125,8 +135,7 @@ fn matrix(text: &str, unit: Span, round_trip: bool) -> Result<Matrix, (usize, St
     } else if first.len() == rows.len() && first.iter().all(|cell| is_time(cell)) {
         (0..rows.len()).map(|index| index.to_string()).collect()
     } else {
-        let problem =
-            "expected a square table of times, or a header with commas, as in `,us-east,eu-west`";
+        let problem = "expected a square table of latencies, or a header with commas, as in `,us-east,eu-west`";
         return Err((first_line, problem.to_owned()));
     };
     let indexes: BTreeMap<&str, usize> = names.iter().map(String::as_str).zip(0..).collect();
@@ -134,7 +143,7 @@ fn matrix(text: &str, unit: Span, round_trip: bool) -> Result<Matrix, (usize, St
         return Err((first_line, "two regions have the same name".to_owned()));
     }
     // Rows are allocated as they are read, because the header alone can imply a huge matrix.
-    let mut delays: Vec<Vec<Option<Span>>> = vec![Vec::new(); names.len()];
+    let mut delays: Vec<Vec<Option<SimDuration>>> = vec![Vec::new(); names.len()];
     for (position, (line, row)) in rows.iter().enumerate() {
         let (from, cells) = match indexes.get(&*row[0]) {
             _ if !has_labels => (position, &row[..]),
@@ -142,10 +151,7 @@ fn matrix(text: &str, unit: Span, round_trip: bool) -> Result<Matrix, (usize, St
             None => {
                 return Err((
                     *line,
-                    format!(
-                        "the region `{}` is not among those at the top",
-                        shown(&row[0])
-                    ),
+                    format!("region `{}` is not in the header", shown(&row[0])),
                 ));
             }
         };
@@ -153,7 +159,7 @@ fn matrix(text: &str, unit: Span, round_trip: bool) -> Result<Matrix, (usize, St
             return Err((
                 *line,
                 format!(
-                    "{} times, and there are {} regions",
+                    "found {} latencies for {} regions",
                     cells.len(),
                     names.len()
                 ),
@@ -162,26 +168,29 @@ fn matrix(text: &str, unit: Span, round_trip: bool) -> Result<Matrix, (usize, St
         if !delays[from].is_empty() {
             return Err((
                 *line,
-                format!("the region `{}` has two rows", shown(&names[from])),
+                format!("region `{}` has two rows", shown(&names[from])),
             ));
         }
         for cell in cells {
             if !is_time(cell) {
-                return Err((*line, format!("`{}` is no time from 0 on", shown(cell))));
+                return Err((
+                    *line,
+                    format!("`{}` is not a non-negative duration", shown(cell)),
+                ));
             }
             delays[from].push(delay(cell, unit, round_trip));
         }
     }
     if let Some(missing) = delays.iter().position(Vec::is_empty) {
-        let problem = format!("the row of `{}` is missing", shown(&names[missing]));
+        let problem = format!("the row for `{}` is missing", shown(&names[missing]));
         return Err((text.lines().count(), problem));
     }
     Ok((names, delays.concat()))
 }
 
 #[expect(clippy::cast_precision_loss, reason = "a unit is far below 2^53 ns")]
-fn delay(cell: &str, unit: Span, round_trip: bool) -> Option<Span> {
-    let nanos = match cell.parse::<Span>() {
+fn delay(cell: &str, unit: SimDuration, round_trip: bool) -> Option<SimDuration> {
+    let nanos = match cell.parse::<SimDuration>() {
         Ok(span) => span.as_nanos() as f64,
         Err(_) => cell.parse::<f64>().ok()? * unit.as_nanos() as f64,
     };
@@ -193,26 +202,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_table_says_how_far_regions_are() {
+    fn parses_latency_matrix() {
         let text = ",a,b\na,0.4,92.1\nb,91.8,1s\n";
-        let us = Span::from_micros;
-        let (names, delays) = matrix(text, Span::from_millis(1), true).unwrap();
+        let us = SimDuration::from_micros;
+        let (names, delays) = matrix(text, SimDuration::from_millis(1), true).unwrap();
         assert_eq!(names, ["a", "b"]);
         assert_eq!(
             delays,
             [us(200), us(46_050), us(45_900), us(500_000)].map(Some)
         );
-        let wrong = |text| matrix(text, Span::from_millis(1), false).unwrap_err();
+        let parse_error = |text| matrix(text, SimDuration::from_millis(1), false).unwrap_err();
         assert_eq!(
-            wrong(",a,b\na,1,2"),
-            (2, "the row of `b` is missing".to_owned())
+            parse_error(",a,b\na,1,2"),
+            (2, "the row for `b` is missing".to_owned())
         );
         assert_eq!(
-            wrong(",a\na,-1"),
-            (2, "`-1` is no time from 0 on".to_owned())
+            parse_error(",a\na,-1"),
+            (2, "`-1` is not a non-negative duration".to_owned())
         );
-        assert_eq!(wrong(",a,b\na,0,1\na,0,2").0, 3);
-        let names = |text| matrix(text, Span::from_millis(1), false).unwrap().0;
+        assert_eq!(parse_error(",a,b\na,0,1\na,0,2").0, 3);
+        let names = |text| matrix(text, SimDuration::from_millis(1), false).unwrap().0;
         assert_eq!(names("0,5\n5,0"), ["0", "1"]);
         assert_eq!(names(",7,8\n7,0,5\n8,5,0"), ["7", "8"]);
         assert_eq!(names("x,0,5\ny,5,0"), ["x", "y"]);
@@ -220,20 +229,21 @@ mod tests {
             names(",\"Washington, DC\"\n\"Washington, DC\",0"),
             ["Washington, DC"]
         );
-        assert!(wrong(",5\n5,").1.contains("header or latencies"));
-        assert_eq!(wrong(",a\nc,1").0, 2);
+        assert!(parse_error(",5\n5,").1.contains("header or latencies"));
+        assert_eq!(parse_error(",a\nc,1").0, 2);
     }
 
     #[test]
     fn a_wide_header_does_not_allocate_the_matrix() {
         let header: String = (0..500_000).map(|index| format!(",r{index}")).collect();
-        let error = matrix(&header, Span::from_millis(1), false).unwrap_err();
-        assert_eq!(error, (1, "the row of `r0` is missing".to_owned()));
+        let error = matrix(&header, SimDuration::from_millis(1), false).unwrap_err();
+        assert_eq!(error, (1, "the row for `r0` is missing".to_owned()));
     }
 
     #[test]
     fn a_table_without_regions_is_rejected() {
-        let (line, problem) = matrix("\nregions\n", Span::from_millis(1), false).unwrap_err();
+        let (line, problem) =
+            matrix("\nregions\n", SimDuration::from_millis(1), false).unwrap_err();
         assert_eq!(line, 2);
         assert!(problem.starts_with("expected a square table"));
     }

@@ -1,4 +1,4 @@
-//! The declaration of `topology` and `routing`.
+//! Declares the `topology` and `routing` fields.
 
 use std::collections::BTreeMap;
 
@@ -7,77 +7,78 @@ use super::nodes::node;
 use crate::overlay::Shape;
 use crate::reader::choices::{Reader, words};
 use crate::reader::context::Total;
+use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::fields::Fields;
 use crate::reader::file::file;
-use crate::reader::leaves::{plain, probability, time_above_zero, whole};
-use crate::reader::problem::{Code, Problem};
+use crate::reader::scalars::{plain, probability, time_above_zero, whole};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::random::Probability;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 words! {
-    SHAPES: Reader<Shape> = {
+    TOPOLOGIES: Reader<Shape> = {
         told_by: "list topologies",
         around: "topology: ..",
     }
-    /// everybody with everybody
+    /// Every node is connected to every other node
     "Complete" => |_| Shape::Complete,
-    /// one node in the middle, all others only with it
+    /// All nodes are connected only to one central node
     "Star(centre: 3)" => |f| Shape::Star {
-        centre: f.field("centre", node().or(NodeId(0)), "the node in the middle"),
+        centre: f.field("centre", node().or(NodeId(0)), "Central node"),
     },
-    /// each node with the next, and the last with the first
+    /// Each node is connected to the next, and the last node to the first
     "Ring" => |_| Shape::Ring,
-    /// each node with the next
+    /// Each node is connected to the next
     "Line" => |_| Shape::Line,
-    /// node 0 is the root, and each node has so many children
+    /// A tree with node 0 as its root
     "Tree(arity: 3)" => |f| Shape::Tree {
-        arity: f.field("arity", whole(1..=u32::MAX).or(2), "how many children a node has at most"),
+        arity: f.field("arity", whole(1..=u32::MAX).or(2), "Maximum number of children per node"),
     },
-    /// rows and columns, as nearly a square as there can be
+    /// A two-dimensional grid that is as close to square as possible
     "Grid" => |_| Shape::Grid,
-    /// nodes whose numbers differ in one binary digit
+    /// Two nodes are connected if their IDs differ in exactly one bit
     "Hypercube" => |_| Shape::Hypercube,
-    /// one shared medium: everybody with everybody, one message at a time
+    /// All nodes share one medium, which carries one message at a time
     "Bus" => |_| Shape::Bus,
-    /// each node with so many others, drawn
+    /// A random graph in which all nodes have the same degree
     "RandomRegular(degree: 4)" => |f| Shape::RandomRegular {
-        degree: f.field("degree", whole(1..=u32::MAX).or(16), "to how many others each node is joined"),
+        degree: f.field("degree", whole(1..=u32::MAX).or(16), "Number of neighbors of each node"),
     },
-    /// every pair with the same probability
+    /// A random graph in which each pair of nodes is connected with the same probability
     "ErdosRenyi(p: 0.5)" => |f| Shape::ErdosRenyi {
-        p: f.field("p", probability().or(tenth()), "how likely two nodes are joined, for each pair"),
+        p: f.field("p", probability().or(tenth()), "Probability that a given pair of nodes is connected"),
     },
-    /// a ring of neighbourhoods, some edges moved far away (Watts and Strogatz)
+    /// A ring lattice with some edges rewired at random (Watts-Strogatz)
     "SmallWorld(k: 4, p: 0.2)" => |f| {
-        let doc = "neighbours of a node in the ring, half of them on either side";
+        let doc = "Number of neighbors of each node in the ring, half on each side";
         let k = f.field("k", whole(2..=u32::MAX).or(4), doc);
-        let doc = "how likely an edge is moved to somewhere else";
+        let doc = "Probability that an edge is rewired";
         let p = f.field("p", probability().or(tenth()), doc);
         Shape::SmallWorld { k, p }
     },
-    /// a few nodes with many neighbours (Barabasi and Albert)
+    /// A graph with a few high-degree hubs, built by preferential attachment (Barabasi-Albert)
     "ScaleFree(m: 2)" => |f| Shape::ScaleFree {
-        m: f.field("m", whole(1..=u32::MAX).or(2), "to how many others a node is joined when it comes"),
+        m: f.field("m", whole(1..=u32::MAX).or(2), "Number of edges from each new node to existing nodes"),
     },
-    /// the edges that a file lists
+    /// A graph loaded from a file
     "File(\"graph.txt\", \"5us\")" => |f| {
         f.positional();
-        let doc = "a list of edges, a table, GraphML, GML or DOT, relative to the scenario file; or a parameter with its name";
+        let doc = "Graph file (edge list, table, GraphML, GML or DOT), relative to the scenario file. May also be a \
+            parameter that holds the path.";
         let text = f.field("path", file(), doc).text;
-        let doc = "how long a message takes for each unit of an edge's weight: \"5us\" for a kilometre of fibre; latencies with a unit count without it";
+        let doc = "Latency per unit of edge weight, such as \"5us\" per kilometer of fiber. Not needed for weights that have a time unit.";
         let per_weight = f.optional("per_weight", time_above_zero(), doc);
         Shape::File { text, per_weight }
     },
 }
 
-/// Who can talk to whom.
+/// Parses the `topology` field.
 pub(super) fn topology(f: &mut Fields<'_>) -> Shape {
     f.field(
         "topology",
-        SHAPES.form().or("Complete"),
-        "who can talk to whom",
+        TOPOLOGIES.form().or("Complete"),
+        "Network topology, which defines the nodes that are directly connected",
     )
 }
 
@@ -85,93 +86,93 @@ fn tenth() -> Probability {
     Probability::ratio(1, 10).unwrap_or(Probability::NEVER)
 }
 
-/// How many nodes the graph of a file has, if the scenario does not say it.
-pub(super) fn nodes_of_graph(f: &mut Fields<'_>, shape: &Shape) -> Option<u32> {
+/// Returns the number of nodes in the graph file, or `None` for other topologies. Used when the scenario omits `nodes`.
+pub(super) fn graph_node_count(f: &mut Fields<'_>, shape: &Shape) -> Option<u32> {
     let Shape::File { text, .. } = shape else {
         return None;
     };
-    let place = f.place_of("topology");
-    // What is wrong with the file is told where its graph is built.
+    let span = f.place_of("topology");
+    // Errors in the file are reported later, when the graph is built.
     let read = crate::overlay::read_file(text, None);
     let count = read.map_or(1, |file| file.overlay.nodes().max(1));
     *f.cx.total.borrow_mut() = Some(Total {
         number: count,
-        place,
+        place: span,
         expression: String::new(),
     });
     f.record_before("topology", "nodes", plain(&count));
     Some(count)
 }
 
-/// How long messages take on each channel because of its length.
-pub(super) type Lengths = BTreeMap<(NodeId, NodeId), Span>;
+/// The propagation delay of each channel, derived from its length.
+pub(super) type EdgeDelays = BTreeMap<(NodeId, NodeId), SimDuration>;
 
-/// The graph itself, and the lengths of its edges. What cannot be is reported; then everybody is everybody's neighbour.
+/// Builds the graph and its edge delays. If that fails, reports an error and returns a complete graph.
 pub(super) fn overlay(
     f: &mut Fields<'_>,
     shape: &Shape,
     nodes: u32,
     seed: u64,
-) -> (Overlay, Lengths) {
-    let place = f.place_of("topology");
-    let mut lengths = Lengths::new();
-    // What is wrong already would only be said again.
+) -> (Overlay, EdgeDelays) {
+    let span = f.place_of("topology");
+    let mut edge_delays = EdgeDelays::new();
+    // Skip this step after an error, to avoid follow-on errors.
     if f.describing() || f.cx.count() > 0 {
-        return (Overlay::complete(nodes), lengths);
+        return (Overlay::complete(nodes), edge_delays);
     }
     // Generating a large graph is legitimately slow, which a fuzzer would report as a timeout.
     if cfg!(fuzzing) && nodes > 128 {
-        return (Overlay::complete(nodes), lengths);
+        return (Overlay::complete(nodes), edge_delays);
     }
     let built = match shape {
         Shape::File { text, per_weight } => {
             crate::overlay::read_file(text, Some(nodes)).map(|file| {
                 for note in &file.notes {
-                    let problem = Problem::warning(Code::W203, place, note.clone());
-                    f.report(problem.label("left out"));
+                    let diagnostic = Diagnostic::warning(Code::W203, span, note.clone());
+                    f.report(diagnostic.label("ignored"));
                 }
-                lengths = file.lengths(*per_weight);
-                if lengths.is_empty() && !file.weights.is_empty() {
-                    let title = "the weights of the edges play no part";
-                    let problem = Problem::warning(Code::W203, place, title);
-                    let help = "if they are lengths, say how long a message takes for each unit: `File(\"graph.txt\", \"5us\")`";
-                    f.report(problem.label("numbers without a unit").help(help, Vec::new()));
+                edge_delays = file.latencies(*per_weight);
+                if edge_delays.is_empty() && !file.weights.is_empty() {
+                    let title = "the edge weights are ignored";
+                    let diagnostic = Diagnostic::warning(Code::W203, span, title);
+                    let help = "if the weights are distances, specify the latency per unit: `File(\"graph.txt\", \"5us\")`";
+                    f.report(diagnostic.label("the weights have no unit").help(help, Vec::new()));
                 }
                 file.overlay
             })
         }
         shape => crate::overlay::build(shape, nodes, seed),
     };
-    let overlay = built.unwrap_or_else(|why| {
-        let problem = Problem::error(Code::S107, place, why.to_string());
+    let overlay = built.unwrap_or_else(|error| {
+        let diagnostic = Diagnostic::error(Code::S107, span, error.to_string());
         match shape {
-            // How many nodes there are says the file itself.
+            // The node count came from the file itself, so there is no `nodes` field to point at.
             Shape::File { .. } if !f.has("nodes") => {
-                f.report(problem.label("this graph cannot be used"));
+                f.report(diagnostic.label("invalid graph"));
             }
-            Shape::File { .. } => f.cluster_problem(problem.label("this graph cannot be used")),
-            _ => f.cluster_problem(problem.label("there is no such graph")),
+            Shape::File { .. } => f.report_with_cluster_size(diagnostic.label("invalid graph")),
+            _ => f.report_with_cluster_size(diagnostic.label("cannot build this topology")),
         }
         Overlay::complete(nodes)
     });
-    (overlay, lengths)
+    (overlay, edge_delays)
 }
 
 words! {
     ROUTINGS: Reader<Routing> = {
         around: "routing: ..",
     }
-    /// to neighbours only: what is sent to another is dropped
+    /// Messages reach only direct neighbors, and all other messages are dropped
     "Direct" => |_| Routing::Direct,
-    /// every node passes on what it sees for the first time
+    /// Each node forwards a message the first time that it receives it
     "Flooding(ttl: 3)" => |f| {
-        let doc = "over how many links a message travels at most; without it as far as there are nodes that have not seen it";
+        let doc = "Maximum number of hops. Default: unlimited.";
         Routing::Flooding { ttl: f.optional("ttl", whole(1..=u32::MAX), doc) }
     },
 }
 
-/// How a message finds its way in the topology.
+/// Parses the `routing` field.
 pub(super) fn routing(f: &mut Fields<'_>) -> Routing {
-    let doc = "how a message finds its way in the topology";
+    let doc = "Strategy for routing messages on the topology";
     f.field("routing", ROUTINGS.form().or("Direct"), doc)
 }

@@ -1,107 +1,109 @@
-//! The declaration of when a fault strikes, and when it is over.
+//! Declares the fields that define when a fault starts, ends and repeats.
 
-use super::faults::{Begins, Ends, FaultAbout};
-use super::triggers::{Trigger, TriggerEvent};
+use super::faults::{FaultEnd, FaultInfo, FaultStart};
+use super::triggers::{TriggerEvent, TriggerSpec};
 use crate::reader::choices::{Reader, words};
+use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::fields::Fields;
 use crate::reader::forms::structure;
-use crate::reader::leaves::{text, time, time_above_zero, whole};
-use crate::reader::problem::{Code, Problem};
+use crate::reader::scalars::{text, time, time_above_zero, whole};
 use crate::reader::words::{shown, similar};
-use sim_core::kernel::time::Span;
-use sim_core::sim::Lasting;
+use sim_core::kernel::time::SimDuration;
+use sim_core::sim::FaultDuration;
 
 words! {
-    OCCASIONS: Reader<TriggerEvent> = {
+    TRIGGER_EVENTS: Reader<TriggerEvent> = {
         noun: "condition",
         around: "faults: [Crash(node: 0, when: ..)]",
     }
-    /// once the node has sent so many copies to others
+    /// After the node has sent a given number of messages to other nodes
     "AfterSends(2)" => |f| {
-        let doc = "after so many copies that the node has sent";
+        let doc = "Number of messages sent, counting each receiver separately";
         TriggerEvent::AfterSends(f.field("copies", whole(0..=u64::MAX), doc))
     },
-    /// once the node has received so many copies from others
+    /// After the node has received a given number of messages from other nodes
     "AfterReceipts(3)" => |f| {
-        let doc = "after so many copies that the node has received";
+        let doc = "Number of messages received";
         TriggerEvent::AfterReceipts(f.field("copies", whole(0..=u64::MAX), doc))
     },
-    /// once it has received so many messages of one kind
+    /// After the node has received a given number of messages of one kind
     "AfterRecv(\"Data\", 2)" => |f| TriggerEvent::AfterRecv {
-        kind: f.field("kind", text(), "messages of this kind"),
+        kind: f.field("kind", text(), "Message kind to count"),
         count: count(f),
     },
-    /// once it has written to its disk so many times
+    /// After the node has performed a given number of disk writes
     "AfterWrites(1)" => |f| {
-        let doc = "after so many times that the node has written to its disk";
+        let doc = "Number of disk writes";
         TriggerEvent::AfterWrites(f.field("writes", whole(0..=u64::MAX), doc))
     },
-    /// once so many of its effects have been carried out
+    /// After a given number of the node's effects have been executed
     "AfterEffects(4)" => |f| {
-        let doc = "after so many effects of the node, of whatever kind";
+        let doc = "Number of effects of any kind";
         TriggerEvent::AfterEffects(f.field("effects", whole(0..=u64::MAX), doc))
     },
-    /// once it has left a mark, or has left it so many times
+    /// After the node has emitted a mark a given number of times
     "Mark(\"relay_saved_a_node\")" => |f| TriggerEvent::Mark {
-        name: f.field("name", text(), "a mark that the protocol leaves"),
+        name: f.field("name", text(), "Name of a mark that the protocol emits"),
         count: count(f),
     },
 }
 
 fn count(f: &mut Fields<'_>) -> u64 {
-    f.field("count", whole(1..=u64::MAX).or(1), "after so many of them")
+    f.field("count", whole(1..=u64::MAX).or(1), "Number of occurrences")
 }
 
-/// What a fault that strikes all nodes at once can wait for.
-const OF_ANYBODY: [&str; 2] = ["AfterRecv", "Mark"];
+/// The trigger events that are allowed for faults that start on all nodes simultaneously.
+const CLUSTER_WIDE_EVENTS: [&str; 2] = ["AfterRecv", "Mark"];
 
-/// When the fault strikes. `marks` are those of the protocol, if it is known.
+/// Parses the trigger of a fault. `marks` lists the protocol's marks, or is `None` if the protocol is unknown.
 pub(super) fn trigger(
     f: &mut Fields<'_>,
-    about: &FaultAbout,
+    info: &FaultInfo,
     marks: Option<&[&'static str]>,
-) -> Option<Trigger> {
-    if about.begins == Begins::FromTheStart {
+) -> Option<TriggerSpec> {
+    if info.start == FaultStart::AtStart {
         return None;
     }
-    let together = about.begins == Begins::AllAtOnce;
-    let at = f.optional("at", time(), "when, since the start");
-    let doc = if together {
-        "at a time drawn once, from the first to the second"
+    let simultaneous = info.start == FaultStart::Simultaneous;
+    let at = f.optional("at", time(), "Time since the start of the run");
+    let doc = if simultaneous {
+        "Random time in this range, sampled once"
     } else {
-        "at a time drawn for each node, from the first to the second"
+        "Random time in this range, sampled for each node"
     };
-    let between = f.optional("between", structure(span_of_time), doc);
-    let mut occasions = OCCASIONS.built(|f| {
-        if together && !OF_ANYBODY.contains(&f.name()) {
+    let between = f.optional("between", structure(time_range), doc);
+    let mut events = TRIGGER_EVENTS.built(|f| {
+        if simultaneous && !CLUSTER_WIDE_EVENTS.contains(&f.name()) {
             let name = f.name();
             let title = format!(
-                "`{name}` counts what one node does, and this fault waits for what anybody does"
+                "`{name}` counts the events of one node, but this fault requires a cluster-wide trigger"
             );
-            let problem = Problem::error(Code::S102, f.place(), title).label("of which node?");
-            f.report(problem.note("choose from: AfterRecv, Mark, which watch all nodes"));
+            let diagnostic = Diagnostic::error(Code::S102, f.place(), title).label("per-node trigger");
+            f.report(diagnostic.note("use `AfterRecv` or `Mark`, which can observe all nodes"));
         }
         event(f, marks)
     });
-    if about.begins == Begins::AtATime {
-        needs_one(f, &["at", "between"]);
-        return at.map(Trigger::At).or(between);
+    if info.start == FaultStart::AtTime {
+        require_exactly_one(f, &["at", "between"]);
+        return at.map(TriggerSpec::At).or(between);
     }
-    let mut doc = "on an event, of each node for itself";
-    if together && f.describing() {
-        occasions = occasions.only(&OF_ANYBODY);
-        doc = "on an event, of any node";
+    let mut doc = "Event that triggers the fault, tracked separately for each node";
+    if simultaneous && f.describing() {
+        events = events.only(&CLUSTER_WIDE_EVENTS);
+        doc = "Event on any node that triggers the fault";
     }
-    let when = f.optional("when", occasions, doc);
+    let when = f.optional("when", events, doc);
     let names = ["at", "between", "when"];
-    if about.begins != Begins::FromTheStartOrOnTrigger || names.iter().any(|name| f.has(name)) {
-        needs_one(f, &names);
+    if info.start != FaultStart::OptionalTrigger || names.iter().any(|name| f.has(name)) {
+        require_exactly_one(f, &names);
     }
-    at.map(Trigger::At).or(between).or(when.map(Trigger::When))
+    at.map(TriggerSpec::At)
+        .or(between)
+        .or(when.map(TriggerSpec::When))
 }
 
-/// Reports if not exactly one of these fields is written.
-fn needs_one(f: &mut Fields<'_>, names: &[&str]) {
+/// Reports an error unless exactly one of these fields is present.
+fn require_exactly_one(f: &mut Fields<'_>, names: &[&str]) {
     if f.describing() {
         return;
     }
@@ -109,47 +111,50 @@ fn needs_one(f: &mut Fields<'_>, names: &[&str]) {
     match given.as_slice() {
         [_] => {}
         [] => {
-            let title = format!("`{}` needs a time", f.name());
-            let problem = Problem::error(Code::S103, f.place_of("at"), title).label("when?");
+            let title = format!("`{}` requires a trigger", f.name());
+            let diagnostic =
+                Diagnostic::error(Code::S103, f.place_of("at"), title).label("missing start time");
             let names: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
-            f.report(problem.help(format!("write one of {}", names.join(", ")), Vec::new()));
+            f.report(diagnostic.help(format!("add one of {}", names.join(", ")), Vec::new()));
         }
-        [first, second, ..] => exclusive(f, first, second, "a fault has one trigger"),
+        [first, second, ..] => {
+            report_conflict(f, first, second, "a fault can have only one trigger")
+        }
     }
 }
 
-fn exclusive(f: &mut Fields<'_>, first: &str, second: &str, label: &str) {
-    let title = format!("`{first}` and `{second}` exclude each other");
-    let problem = Problem::error(Code::S106, f.place_of(second), title).label(label);
+fn report_conflict(f: &mut Fields<'_>, first: &str, second: &str, label: &str) {
+    let title = format!("`{first}` and `{second}` are mutually exclusive");
+    let diagnostic = Diagnostic::error(Code::S106, f.place_of(second), title).label(label);
     let other = f.place_of(first);
-    f.report(problem.also(other, "the other"));
+    f.report(diagnostic.also(other, "conflicts with this field"));
 }
 
-/// Two times, the earlier first.
-fn span_of_time(f: &mut Fields<'_>) -> Trigger {
+/// Parses a time range: the earliest time, followed by the latest.
+fn time_range(f: &mut Fields<'_>) -> TriggerSpec {
     f.positional();
-    let before = f.cx.count();
-    let from = f.field("from", time(), "the earliest");
-    let to = f.field("to", time(), "the latest");
-    if to < from && f.cx.count() == before {
-        let title = "this span of time ends before it begins";
-        let problem = Problem::error(Code::S105, f.place(), title);
-        f.report(problem.label("earliest, then latest"));
+    let errors_before = f.cx.count();
+    let from = f.field("from", time(), "Earliest time");
+    let to = f.field("to", time(), "Latest time");
+    if to < from && f.cx.count() == errors_before {
+        let title = "this time range ends before it starts";
+        let diagnostic = Diagnostic::error(Code::S105, f.place(), title);
+        f.report(diagnostic.label("the earlier time must come first"));
     }
-    Trigger::Between(from, to)
+    TriggerSpec::Between(from, to)
 }
 
 fn event(f: &mut Fields<'_>, marks: Option<&[&'static str]>) -> TriggerEvent {
     f.positional();
-    let event = OCCASIONS.meant(f.name())(f);
+    let event = TRIGGER_EVENTS.meant(f.name())(f);
     if let TriggerEvent::Mark { name, .. } = &event {
-        is_left(f, name, marks);
+        check_mark_exists(f, name, marks);
     }
     event
 }
 
-/// Reports a mark that the protocol never leaves. `marks` are its marks, if it is known.
-pub(super) fn is_left(f: &mut Fields<'_>, name: &str, marks: Option<&[&'static str]>) {
+/// Reports an error if the protocol never emits the mark `name`. `marks` is `None` if the protocol is unknown.
+pub(super) fn check_mark_exists(f: &mut Fields<'_>, name: &str, marks: Option<&[&'static str]>) {
     if let Some(marks) = marks
         && !f.describing()
         && !name.is_empty()
@@ -160,41 +165,42 @@ pub(super) fn is_left(f: &mut Fields<'_>, name: &str, marks: Option<&[&'static s
 }
 
 fn unknown_mark(f: &mut Fields<'_>, name: &str, marks: &[&'static str]) {
-    let title = format!("the protocol leaves no mark `{}`", shown(name));
-    let mut problem = Problem::error(Code::S130, f.place(), title).label("this never comes");
-    if let Some(near) = similar(name, marks.iter().copied()) {
-        problem = problem.help(format!("did you mean `{near}`?"), Vec::new());
+    let title = format!("the protocol has no mark `{}`", shown(name));
+    let mut diagnostic = Diagnostic::error(Code::S130, f.place(), title).label("unknown mark");
+    if let Some(suggestion) = similar(name, marks.iter().copied()) {
+        diagnostic = diagnostic.help(format!("did you mean `{suggestion}`?"), Vec::new());
     }
     let known = match marks {
         [] => "none".to_owned(),
         _ => marks.join(", "),
     };
-    f.report(problem.note(format!("its marks: {known}")));
+    f.report(diagnostic.note(format!("available marks: {known}")));
 }
 
-/// When the fault is over; and from when on it does not come again, if it does until then.
+/// Parses the end of a fault. For a repeating fault, also returns the time at which it stops repeating, if there is
+/// one.
 pub(super) fn end(
     f: &mut Fields<'_>,
-    about: &FaultAbout,
-    trigger: Option<&Trigger>,
-) -> (Lasting, Option<Span>) {
-    let (name, needed) = match about.ends {
-        Ends::Never => return (Lasting::Forever, None),
-        Ends::Always(name) => (name, true),
-        Ends::IfWritten(name) => (name, false),
+    info: &FaultInfo,
+    trigger: Option<&TriggerSpec>,
+) -> (FaultDuration, Option<SimDuration>) {
+    let (name, is_required) = match info.end {
+        FaultEnd::Never => return (FaultDuration::Forever, None),
+        FaultEnd::Required(name) => (name, true),
+        FaultEnd::Optional(name) => (name, false),
     };
-    let (doc, length) = match name {
+    let (doc, duration_doc) = match name {
         "restart" => (
-            "it boots again at this time, since the start of the run",
-            "it boots again so long after it struck",
+            "Restart time, measured from the start of the run",
+            "Downtime before the node restarts",
         ),
         "heal" => (
-            "it is over at this time, since the start of the run",
-            "it is over so long after it struck",
+            "Time at which the partition heals, measured from the start of the run",
+            "Duration of the partition",
         ),
         _ => (
-            "it lasts until this time, since the start of the run; with `every`, it strikes no more from then on",
-            "it lasts so long",
+            "End time, measured from the start of the run. With `every`, the time at which the fault stops repeating.",
+            "Duration of the fault",
         ),
     };
     for other in ["restart", "heal", "until"] {
@@ -202,93 +208,106 @@ pub(super) fn end(
             f.meant(other, name);
         }
     }
-    let before = f.cx.count();
+    let errors_before = f.cx.count();
     let until = f.optional(name, time(), doc);
-    let long = f.optional("for", time(), length);
-    let sound = f.cx.count() == before && !f.describing();
-    let is_series = name == "until" && f.has("every") && f.has("for");
-    if sound && f.has(name) && f.has("for") && !is_series {
-        exclusive(f, name, "for", "a fault ends once");
-    } else if let Some(until) = until.filter(|_| sound) {
-        after_the_beginning(f, name, until, trigger);
-    } else if long == Some(Span::ZERO) {
-        f.zero("for", "it would be over at once");
-    } else if sound && needed && long.is_none() {
-        let title = format!("`{}` needs an end", f.name());
-        let problem = Problem::error(Code::S103, f.place_of(name), title).label("until when?");
-        f.report(problem.help(format!("write one of `{name}`, `for`"), Vec::new()));
+    let duration = f.optional("for", time(), duration_doc);
+    let is_valid = f.cx.count() == errors_before && !f.describing();
+    let repeats = name == "until" && f.has("every") && f.has("for");
+    if is_valid && f.has(name) && f.has("for") && !repeats {
+        report_conflict(f, name, "for", "a fault can have only one end");
+    } else if let Some(until) = until.filter(|_| is_valid) {
+        check_ends_after_start(f, name, until, trigger);
+    } else if duration == Some(SimDuration::ZERO) {
+        f.zero("for", "the fault would end immediately");
+    } else if is_valid && is_required && duration.is_none() {
+        let title = format!("`{}` requires an end", f.name());
+        let diagnostic = Diagnostic::error(Code::S103, f.place_of(name), title)
+            .label("missing end time or duration");
+        f.report(diagnostic.help(format!("add `{name}` or `for`"), Vec::new()));
     }
-    match (until, long) {
-        (last, Some(long)) if is_series => (Lasting::For(long), last),
-        (Some(until), _) => (Lasting::Until(until), None),
-        (None, Some(long)) => (Lasting::For(long), None),
-        (None, None) => (Lasting::Forever, None),
+    match (until, duration) {
+        (last, Some(duration)) if repeats => (FaultDuration::For(duration), last),
+        (Some(until), _) => (FaultDuration::Until(until), None),
+        (None, Some(duration)) => (FaultDuration::For(duration), None),
+        (None, None) => (FaultDuration::Forever, None),
     }
 }
 
-/// After what time the fault strikes again, if it does. Partitions flap, and a node that crashes again and again is several crashes.
-pub(super) fn again(
+/// Parses the period of a repeating fault. Partitions use `flap` instead, and repeated crashes must be listed
+/// separately.
+pub(super) fn repeat_period(
     f: &mut Fields<'_>,
-    about: &FaultAbout,
-    trigger: Option<&Trigger>,
-    end: Lasting,
-) -> Option<Span> {
-    if !matches!(about.ends, Ends::Always("until") | Ends::IfWritten("until")) {
+    info: &FaultInfo,
+    trigger: Option<&TriggerSpec>,
+    end: FaultDuration,
+) -> Option<SimDuration> {
+    if !matches!(
+        info.end,
+        FaultEnd::Required("until") | FaultEnd::Optional("until")
+    ) {
         return None;
     }
-    let doc = "it strikes again each time that so long has passed, until the run ends or `until` has come";
+    let doc = "Period at which the fault repeats, until `until` or the end of the run";
     let every = f.optional("every", time_above_zero(), doc)?;
-    let (Some(Trigger::At(_)), Lasting::For(long)) = (trigger, end) else {
-        let title = "`every` needs to know when the fault strikes first, and for how long";
-        let problem = Problem::error(Code::S103, f.place_of("every"), title);
+    let (Some(TriggerSpec::At(_)), FaultDuration::For(duration)) = (trigger, end) else {
+        let title = "`every` requires a fixed start time and a duration";
+        let diagnostic = Diagnostic::error(Code::S103, f.place_of("every"), title);
         f.report(
-            problem
-                .label("again when?")
-                .help("write `at` and `for`", Vec::new()),
+            diagnostic
+                .label("cannot repeat this fault")
+                .help("specify `at` and `for`", Vec::new()),
         );
         return None;
     };
-    if long >= every {
-        let title = format!("this fault lasts {long}, and strikes again after {every}");
-        let problem = Problem::error(Code::S105, f.place_of("every"), title);
-        f.report(problem.label("it would never be over"));
+    if duration >= every {
+        let title = format!("this fault lasts {duration} but repeats every {every}");
+        let diagnostic = Diagnostic::error(Code::S105, f.place_of("every"), title);
+        f.report(diagnostic.label("the period must be longer than the duration"));
         return None;
     }
     Some(every)
 }
 
-/// Reports an end that may come before the beginning.
-fn after_the_beginning(f: &mut Fields<'_>, name: &str, until: Span, trigger: Option<&Trigger>) {
-    let (begins, field) = match trigger {
-        None => (Span::ZERO, ""),
-        Some(Trigger::At(at)) => (*at, "at"),
-        Some(Trigger::Between(_, latest)) => (*latest, "between"),
-        Some(Trigger::When(_)) => {
-            let title = format!("`{name}` is a time, and nobody knows when this fault strikes");
-            let problem = Problem::error(Code::S106, f.place_of(name), title)
-                .label("before or after it?")
-                .also(f.place_of("when"), "it strikes on an event");
-            let help = "write `for: \"1s\"`, so long after it struck";
-            f.report(problem.help(help, Vec::new()));
+/// Reports an error if the fault could end before it starts.
+fn check_ends_after_start(
+    f: &mut Fields<'_>,
+    name: &str,
+    until: SimDuration,
+    trigger: Option<&TriggerSpec>,
+) {
+    let (start, field) = match trigger {
+        None => (SimDuration::ZERO, ""),
+        Some(TriggerSpec::At(at)) => (*at, "at"),
+        Some(TriggerSpec::Between(_, latest)) => (*latest, "between"),
+        Some(TriggerSpec::When(_)) => {
+            let title = format!(
+                "`{name}` is an absolute time, but the start time of this fault is unknown"
+            );
+            let diagnostic = Diagnostic::error(Code::S106, f.place_of(name), title)
+                .label("may be before the fault starts")
+                .also(f.place_of("when"), "triggered by an event");
+            let help = "use a duration instead, such as `for: \"1s\"`";
+            f.report(diagnostic.help(help, Vec::new()));
             return;
         }
     };
-    if until > begins {
+    if until > start {
         return;
     }
-    let title = "this fault ends before it begins";
-    let mut problem = Problem::error(Code::S105, f.place_of(name), title);
+    let title = "this fault ends before it starts";
+    let mut diagnostic = Diagnostic::error(Code::S105, f.place_of(name), title);
     if field.is_empty() {
-        problem = problem.label("it begins with the run");
+        diagnostic = diagnostic.label("the fault is active from the start of the run");
     } else {
         let latest = if field == "between" {
-            ", at the latest"
+            " at the latest"
         } else {
             ""
         };
-        problem = problem
-            .label("not after the beginning")
-            .also(f.place_of(field), format!("it begins at {begins}{latest}"));
+        diagnostic = diagnostic.label("must be after the start").also(
+            f.place_of(field),
+            format!("the fault starts at {start}{latest}"),
+        );
     }
-    f.report(problem);
+    f.report(diagnostic);
 }

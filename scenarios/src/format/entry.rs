@@ -1,115 +1,121 @@
-//! The seam between the format and the registry: what a protocol must say about itself to be used in a scenario.
+//! The interface between the scenario format and the protocol registry. A protocol must provide this metadata to be
+//! usable in a scenario.
 
 use super::chaos::FaultFamily;
 use crate::reader::fields::Fields;
 use crate::reader::variation::Variation;
-use crate::stage::{Experiment, Seen, Watched};
+use crate::stage::{Experiment, RecordedObservation, Watched};
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{self, Course, End, Metric};
-use sim_core::kernel::time::Span;
-use sim_core::sim::{AnyEngine, Verdict};
+use sim_core::kernel::property::{self, Metric, RunEnd, Windowing};
+use sim_core::kernel::time::SimDuration;
+use sim_core::sim::{AnyEngine, PropertyVerdict};
 use std::fmt::{self, Debug};
 
-/// What links promise, and what a protocol's own promises rest on. Numbers of modules as in CGR.
+/// A guarantee that links provide or that a protocol requires. The numbers refer to the modules in CGR.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Need {
-    /// May lose, duplicate and reorder (2.1).
+pub enum LinkGuarantee {
+    /// Messages may be lost, duplicated and reordered (2.1).
     FairLoss,
-    /// What is sent once arrives again and again (2.2).
+    /// A message that is sent once is delivered infinitely often (2.2).
     Stubborn,
-    /// Neither loses nor duplicates (2.3, perfect links).
+    /// Messages are neither lost nor duplicated (2.3, perfect links).
     Reliable,
     /// Reliable even if the receiver crashes and recovers (2.4).
     Logged,
-    /// Reliable, and in the order of sending (2.11).
+    /// Reliable, with delivery in send order (2.11).
     Fifo,
-    /// Reliable, and nobody speaks in another's name (2.5).
+    /// Reliable, and the sender cannot be forged (2.5).
     Authenticated,
 }
 
-impl Need {
-    /// All of them.
-    pub const ALL: [Need; 6] = [
-        Need::FairLoss,
-        Need::Stubborn,
-        Need::Reliable,
-        Need::Logged,
-        Need::Fifo,
-        Need::Authenticated,
+impl LinkGuarantee {
+    /// All link guarantees.
+    pub const ALL: [LinkGuarantee; 6] = [
+        LinkGuarantee::FairLoss,
+        LinkGuarantee::Stubborn,
+        LinkGuarantee::Reliable,
+        LinkGuarantee::Logged,
+        LinkGuarantee::Fifo,
+        LinkGuarantee::Authenticated,
     ];
 
-    /// As a file names such links.
+    /// Returns the name that scenario files use for links with this guarantee.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
-            Need::FairLoss => "FairLoss",
-            Need::Stubborn => "Stubborn",
-            Need::Reliable => "Reliable",
-            Need::Logged => "Logged",
-            Need::Fifo => "Fifo",
-            Need::Authenticated => "Authenticated",
+            LinkGuarantee::FairLoss => "FairLoss",
+            LinkGuarantee::Stubborn => "Stubborn",
+            LinkGuarantee::Reliable => "Reliable",
+            LinkGuarantee::Logged => "Logged",
+            LinkGuarantee::Fifo => "Fifo",
+            LinkGuarantee::Authenticated => "Authenticated",
         }
     }
 
-    /// Do links that promise this promise `other` too?
+    /// Returns whether this guarantee implies `other`.
     #[must_use]
-    pub fn is_at_least(self, other: Need) -> bool {
-        let reliable = matches!(self, Need::Logged | Need::Fifo | Need::Authenticated);
-        self == other || other == Need::FairLoss || other == Need::Reliable && reliable
+    pub fn implies(self, other: LinkGuarantee) -> bool {
+        let reliable = matches!(
+            self,
+            LinkGuarantee::Logged | LinkGuarantee::Fifo | LinkGuarantee::Authenticated
+        );
+        self == other
+            || other == LinkGuarantee::FairLoss
+            || other == LinkGuarantee::Reliable && reliable
     }
 }
 
-/// What `stormglass list protocols` prints.
+/// The protocol metadata that `stormglass list protocols` prints.
 #[derive(Clone, Copy, Debug)]
-pub struct About {
-    /// As written in a scenario: `EagerMulticast`.
+pub struct ProtocolInfo {
+    /// The name used in scenarios, such as `EagerMulticast`.
     pub name: &'static str,
-    /// In a few words: `relay every first copy`.
-    pub what: &'static str,
-    /// What one operation costs without faults.
-    pub messages: Messages,
-    /// Where it comes from: `CGR 3.3`.
+    /// A short description of the protocol.
+    pub description: &'static str,
+    /// The message complexity of one operation in a fault-free run.
+    pub messages: MessageComplexity,
+    /// The literature reference, such as `CGR 3.3`.
     pub source: &'static str,
-    /// Its layers, from the top.
+    /// The layers of the protocol stack, from top to bottom.
     pub layers: &'static [&'static str],
 }
 
-/// What one operation costs, if nothing fails and no other operation runs beside it.
+/// The message complexity of one operation, assuming no faults and no concurrent operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Messages {
-    /// Exactly so much, whatever the delays: one formula for each form of the protocol.
-    Exactly(&'static [Cost]),
-    /// About so much, in words or as a formula: `2 a lease`.
-    About(&'static str),
+pub enum MessageComplexity {
+    /// Exact costs that do not depend on message delays, one for each configuration of the protocol.
+    Exact(&'static [MessageCost]),
+    /// An approximate cost in words or as a formula, such as `2 per lease`.
+    Approximate(&'static str),
 }
 
-/// An exact cost. The formulas are expressions over `n` and the protocol's own parameters, as scenarios write them.
+/// The exact cost of one operation. The formulas are scenario expressions over `n` and the protocol's parameters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Cost {
-    /// Which form of the protocol it is about, as its arguments: `originator: Literal`. Empty: with the defaults.
-    pub form: &'static str,
-    /// Messages between distinct processes.
+pub struct MessageCost {
+    /// The protocol arguments that this cost applies to, such as `originator: Literal`. Empty for the defaults.
+    pub arguments: &'static str,
+    /// The number of messages between distinct processes.
     pub net: &'static str,
-    /// The same with the copies that processes send themselves.
+    /// The number of messages, including those that processes send to themselves.
     pub with_self: &'static str,
-    /// Latency of the last delivery, if every message takes one unit of time.
+    /// The latency of the last delivery if every message takes one time unit.
     pub steps: &'static str,
-    /// The kinds of messages that count; all, if there are none. What a failure detector sends, for one, does not.
+    /// The message kinds to count, or empty to count all. Used to exclude failure detector traffic, for example.
     pub kinds: &'static [&'static str],
 }
 
-/// The formulas of the messages between distinct processes: `n*(n-1); originator: Literal n*n-1`.
-impl fmt::Display for Messages {
+/// Formats the number of messages between distinct processes: `n*(n-1); originator: Literal n*n-1`.
+impl fmt::Display for MessageComplexity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Messages::About(words) => f.write_str(words),
-            Messages::Exactly(costs) => {
-                for (place, Cost { form, net, .. }) in costs.iter().enumerate() {
-                    if place > 0 {
+            MessageComplexity::Approximate(text) => f.write_str(text),
+            MessageComplexity::Exact(costs) => {
+                for (index, MessageCost { arguments, net, .. }) in costs.iter().enumerate() {
+                    if index > 0 {
                         f.write_str("; ")?;
                     }
-                    if !form.is_empty() {
-                        write!(f, "{form} ")?;
+                    if !arguments.is_empty() {
+                        write!(f, "{arguments} ")?;
                     }
                     f.write_str(net)?;
                 }
@@ -119,159 +125,161 @@ impl fmt::Display for Messages {
     }
 }
 
-/// Something that can be measured of a run.
+/// Metadata for a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MetricAbout {
-    /// As an expectation names it.
+pub struct MetricInfo {
+    /// The name used in assertions.
     pub name: &'static str,
-    /// What it is compared with.
-    pub unit: Unit,
-    /// How many numbers a run has of it.
-    pub samples: Samples,
-    /// What it says of a part of a run.
-    pub course: Course,
-    /// It is a sum over messages, so that an expectation may ask for those of one kind: `messages(Ack)`.
+    /// The unit of the metric's values.
+    pub unit: MetricUnit,
+    /// Whether the metric is a scalar, a distribution or a gauge.
+    pub kind: MetricKind,
+    /// The meaning of the metric over a time window.
+    pub course: Windowing,
+    /// Whether the metric is a sum over messages that assertions can filter by kind, as in `messages(Ack)`.
     pub by_kind: bool,
-    /// In a few words.
-    pub what: &'static str,
+    /// A short description of the metric.
+    pub description: &'static str,
 }
 
-/// A mark that a protocol may leave in a trace, for `sometimes`.
+/// Metadata for a mark, a named trace event that `sometimes` assertions can refer to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Mark {
-    /// As an expectation names it.
+pub struct MarkInfo {
+    /// The name used in assertions.
     pub name: &'static str,
-    /// What it says, in a few words.
-    pub what: &'static str,
+    /// A short description of the event.
+    pub description: &'static str,
 }
 
-/// How many nodes may fail before a protocol no longer keeps its promises.
+/// The bound on faulty nodes up to which a protocol's guarantees hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Resilience {
-    /// So many.
-    pub faulty: u32,
-    /// Where that comes from, as the books write it: `n > 3f`.
+pub struct FaultTolerance {
+    /// The maximum number of faulty nodes.
+    pub max_faulty: u32,
+    /// The bound in textbook notation, such as `n > 3f`.
     pub rule: &'static str,
-    /// Which nodes these may be, from the first to the last; all others have to be correct.
+    /// The inclusive range of nodes that may be faulty. All other nodes must be correct.
     pub among: (u32, u32),
 }
 
-impl Resilience {
-    /// They may be any nodes.
-    pub const ANYBODY: (u32, u32) = (0, u32::MAX);
+impl FaultTolerance {
+    /// The range that allows any node to be faulty.
+    pub const ANY_NODE: (u32, u32) = (0, u32::MAX);
 
-    /// May this node fail?
+    /// Returns whether `node` is allowed to be faulty.
     #[must_use]
-    pub const fn bears(&self, node: NodeId) -> bool {
+    pub const fn may_fail(&self, node: NodeId) -> bool {
         self.among.0 <= node.0 && node.0 <= self.among.1
     }
 }
 
-/// How many numbers a run has of a metric.
+/// The kind of data that a run produces for a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Samples {
-    /// One.
-    One,
-    /// Many, so that an expectation asks for a statistic: `p99(delivery_latency)`.
-    Many,
-    /// One at any time, so that an expectation asks for its `min`, `mean` or `max`.
-    Level,
+pub enum MetricKind {
+    /// A single value per run.
+    Scalar,
+    /// Many samples per run. Assertions must apply a statistic, as in `p99(delivery_latency)`.
+    Distribution,
+    /// A value that changes over time. Assertions must apply `min`, `mean` or `max`.
+    Gauge,
 }
 
-/// What a metric is compared with.
+/// The unit of a metric, which determines the values that it can be compared with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unit {
-    /// A number.
+pub enum MetricUnit {
+    /// A dimensionless number.
     Number,
-    /// A time: `2s`.
+    /// A duration, such as `2s`.
     Time,
-    /// A number of bytes: `64KiB`.
+    /// A size in bytes, such as `64KiB`.
     Size,
 }
 
-/// How a new scenario begins with a protocol, so that this keeps its promises whatever happens that it bears.
+/// The settings that a newly generated scenario uses for a protocol. They are chosen so that the protocol's guarantees
+/// hold under all faults that it tolerates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Beginning {
-    /// Parameters as a file writes them, `order: ByKey`; none if the defaults will do.
+pub struct Template {
+    /// The protocol parameters in scenario syntax, such as `order: ByKey`. Empty if the defaults are suitable.
     pub parameters: &'static str,
-    /// How long may be owed what it promises, as a file writes it.
+    /// The deadline for liveness assertions, in scenario syntax.
     pub within: &'static str,
 }
 
-impl Beginning {
-    /// The defaults, and a second.
-    pub const PLAIN: Beginning = Beginning {
+impl Template {
+    /// Default parameters and a deadline of one second.
+    pub const DEFAULT: Template = Template {
         parameters: "",
         within: "1s",
     };
 
-    /// The defaults, and ten seconds: for a protocol that waits for timeouts.
-    pub const PATIENT: Beginning = Beginning {
+    /// Default parameters and a deadline of ten seconds, for protocols that wait for timeouts.
+    pub const LONG_DEADLINE: Template = Template {
         parameters: "",
         within: "10s",
     };
 }
 
-/// One protocol of the registry.
-pub trait Entry: Sync {
-    /// What it is.
-    fn about(&self) -> &About;
-    /// The links that it needs.
-    fn needs(&self) -> Need;
-    /// The properties that can be asked of it.
-    fn properties(&self) -> Vec<property::About>;
-    /// Does it promise this one, if nothing goes wrong that it does not bear?
-    fn promises(&self, _property: &str) -> bool {
+/// A protocol in the registry.
+pub trait RegistryEntry: Sync {
+    /// Returns the protocol's metadata.
+    fn info(&self) -> &ProtocolInfo;
+    /// Returns the link guarantee that the protocol requires.
+    fn required_links(&self) -> LinkGuarantee;
+    /// Returns the properties that can be checked for the protocol.
+    fn properties(&self) -> Vec<property::PropertyInfo>;
+    /// Returns whether the protocol guarantees this property within its fault model.
+    fn guarantees(&self, _property: &str) -> bool {
         true
     }
-    /// How a new scenario begins with it.
-    fn beginning(&self) -> Beginning {
-        Beginning::PLAIN
+    /// Returns the settings that a newly generated scenario uses for the protocol.
+    fn template(&self) -> Template {
+        Template::DEFAULT
     }
-    /// What is measured at its port.
+    /// Returns the metrics that are measured at the protocol's port.
     fn metrics(&self) -> Vec<Metric>;
-    /// The marks that it may leave.
-    fn marks(&self) -> &'static [Mark];
-    /// Reads its parameters, the arguments of `EagerMulticast(relay: true)`.
-    fn read(&self, args: &mut Fields<'_>) -> Box<dyn Configured>;
+    /// Returns the marks that the protocol can emit.
+    fn marks(&self) -> &'static [MarkInfo];
+    /// Parses the protocol's parameters, such as the arguments of `EagerMulticast(relay: true)`.
+    fn read(&self, args: &mut Fields<'_>) -> Box<dyn ConfiguredProtocol>;
 }
 
-/// A protocol with its parameters, collecting the operations that its clients will ask for.
-pub trait Configured: Debug + Send + Sync {
-    /// Reads one operation of the workload, such as `Multicast("hello")`, and appends it to the protocol's own list.
-    /// False if there is no operation of that name (nothing is appended then).
-    fn operation(&mut self, op: &mut Fields<'_>) -> bool;
-    /// The names of its operations.
+/// A protocol with parsed parameters. It also stores the operations of the workload.
+pub trait ConfiguredProtocol: Debug + Send + Sync {
+    /// Parses one workload operation, such as `Multicast("hello")`, and appends it to the protocol's list of
+    /// operations. Returns false and appends nothing if the operation is unknown.
+    fn read_operation(&mut self, op: &mut Fields<'_>) -> bool;
+    /// Returns the names of the supported operations.
     fn operations(&self) -> &[&'static str];
-    /// What its port promises.
-    fn properties(&self) -> Vec<property::About>;
-    /// Those of its properties that are invariants of the states of processes.
+    /// Returns the properties of the protocol's port.
+    fn properties(&self) -> Vec<property::PropertyInfo>;
+    /// Returns the names of the properties that are invariants over process states.
     fn invariants(&self) -> Vec<&'static str> {
         Vec::new()
     }
-    /// Those that are broken between processes, so that nobody can say whose fault it is.
-    fn between(&self) -> &'static [&'static str] {
+    /// Returns the names of the properties that relate several processes, so that a violation cannot be attributed to a
+    /// single process.
+    fn cross_node_properties(&self) -> &'static [&'static str] {
         &[]
     }
-    /// What is measured at its port, besides what can be measured of any run.
+    /// Returns the metrics that are measured at the protocol's port, in addition to the generic metrics of every run.
     fn metrics(&self) -> Vec<Metric>;
-    /// The kinds of messages that it and its links send, those of its own first; `None` if they are not known.
-    fn kinds(&self) -> Option<Vec<&'static str>> {
+    /// Returns the message kinds of the protocol followed by those of its links, or `None` if they are unknown.
+    fn message_kinds(&self) -> Option<Vec<&'static str>> {
         None
     }
-    /// How many faulty nodes it bears in a cluster of `nodes`, if it keeps its promises only up to a bound.
-    fn bears(&self, _nodes: u32) -> Option<Resilience> {
+    /// Returns the bound on faulty nodes in a cluster of size `nodes`, or `None` if the protocol has no such bound.
+    fn fault_tolerance(&self, _nodes: u32) -> Option<FaultTolerance> {
         None
     }
     /// Returns the mark with this name if it can explain a violation.
-    fn warning(&self, _name: &str) -> Option<&'static Mark> {
+    fn warning(&self, _name: &str) -> Option<&'static MarkInfo> {
         None
     }
-    /// Returns whether its fault model is crash-recovery rather than crash-stop.
+    /// Returns whether the fault model is crash-recovery rather than crash-stop.
     fn tolerates_restarts(&self) -> bool {
         false
     }
-    /// Returns the reason why this family of faults is outside its fault model, if it is.
+    /// Returns the reason why this family of faults is outside the fault model, or `None` if it is not excluded.
     fn excludes(&self, _family: FaultFamily) -> Option<&'static str> {
         None
     }
@@ -279,34 +287,41 @@ pub trait Configured: Debug + Send + Sync {
     fn sample_operations(&self) -> &'static [Variation] {
         &[]
     }
-    /// Those of its properties that it promises only while nothing is lost or late and nobody crashes.
-    fn while_calm(&self) -> &'static [&'static str] {
+    /// Returns the names of the properties that are guaranteed only in runs without message loss, late messages or
+    /// crashes.
+    fn fault_free_only(&self) -> &'static [&'static str] {
         &[]
     }
-    /// How long a round of it takes, if it goes by rounds.
-    fn period(&self) -> Option<Span> {
+    /// Returns the duration of one round, or `None` if the protocol is not round-based.
+    fn period(&self) -> Option<SimDuration> {
         None
     }
-    /// Whether this process takes requests; the others of a set are left out.
-    fn takes_requests(&self, _node: NodeId) -> bool {
+    /// Returns whether this process accepts requests. The workload skips processes that do not.
+    fn accepts_requests(&self, _node: NodeId) -> bool {
         true
     }
-    /// What this process is, if not all are the same: `server`.
+    /// Returns the role of this process, such as `server`.
     fn role(&self, _node: NodeId) -> &'static str {
         "node"
     }
-    /// Does an operation that this process begins cost what the protocol says of itself?
-    fn costs_as_stated(&self, _node: NodeId) -> bool {
+    /// Returns whether an operation started by this process has the protocol's documented message cost.
+    fn has_documented_cost(&self, _node: NodeId) -> bool {
         true
     }
-    /// The marks that it may set.
+    /// Returns the names of the marks that the protocol can emit.
     fn marks(&self) -> Vec<&'static str>;
 
-    /// The processes of a cluster of it, ready to run.
-    fn stage<'s>(&self, experiment: Experiment) -> Box<AnyEngine<'s>>;
-    /// Judges what was seen at its port in a run that is over: a verdict for each property, then for each metric.
-    fn judge(&self, watched: &Watched, seen: &[Seen], end: &End) -> Vec<Verdict>;
+    /// Builds a simulation engine for a cluster that runs this protocol.
+    fn build_engine<'s>(&self, experiment: Experiment) -> Box<AnyEngine<'s>>;
+    /// Checks the observations from a finished run. Returns a verdict for each property, followed by one for each
+    /// metric.
+    fn check(
+        &self,
+        watched: &Watched,
+        seen: &[RecordedObservation],
+        end: &RunEnd,
+    ) -> Vec<PropertyVerdict>;
 }
 
-/// A protocol with its entry in the registry.
-pub(super) type ConfiguredProtocol<'e> = (&'e dyn Entry, Box<dyn Configured>);
+/// A configured protocol paired with its registry entry.
+pub(super) type ProtocolWithEntry<'e> = (&'e dyn RegistryEntry, Box<dyn ConfiguredProtocol>);

@@ -1,21 +1,21 @@
-//! Every example of the documentation as a whole scenario, for tests.
+//! Expands each example in the field documentation into a complete scenario, for tests.
 
 use super::read::describe;
 use crate::reader::vocabulary::Word;
 
-/// Every example, as the path of its option and a whole scenario for eight nodes; the protocol is `EagerMulticast`.
+/// Returns each example as the path of its option and a complete scenario that runs `EagerMulticast` on eight nodes.
 pub fn examples() -> impl Iterator<Item = (String, String)> {
-    let mut told: Vec<&Word> = Vec::new();
+    let mut seen: Vec<&Word> = Vec::new();
     let mut examples = Vec::new();
     for doc in describe(&[]) {
         for option in &doc.options {
             let Some((word, vocabulary)) = doc.word(option) else {
                 continue;
             };
-            // Several fields offer the same.
+            // Several fields can share an option, so emit each example only once.
             let field = vocabulary.around.replace("..", word.example);
-            if !told.iter().any(|known| std::ptr::eq(*known, word)) {
-                told.push(word);
+            if !seen.iter().any(|known| std::ptr::eq(*known, word)) {
+                seen.push(word);
                 examples.push((
                     format!("{}.{option}", doc.path),
                     scenario(&doc.path, option, field),
@@ -27,13 +27,13 @@ pub fn examples() -> impl Iterator<Item = (String, String)> {
 }
 
 fn scenario(path: &str, option: &str, mut field: String) -> String {
-    // The protocol needs more, and says so.
+    // The protocol requires stronger links, so these must be wrapped in `Weaker`.
     if matches!(option, "FairLoss" | "Stubborn") {
         field = field.replace("links: ", "links: Weaker(") + ")";
     }
-    let (mut work, mut stop) = ("", "");
+    let (mut workload, mut stop) = ("", "");
     if !field.starts_with("workload") {
-        work = "    workload: [(at: \"1ms\", node: 0, do: Multicast(\"hello\"))],\n";
+        workload = "    workload: [(at: \"1ms\", node: 0, do: Multicast(\"hello\"))],\n";
     }
     if !field.starts_with("stop") {
         stop = "    stop: (at: \"10s\"),\n";
@@ -42,7 +42,7 @@ fn scenario(path: &str, option: &str, mut field: String) -> String {
     let option = option.replace(['.', '"'], "-");
     format!(
         "Scenario(\n    name: \"{name}-{}\",\n    nodes: 8,\n    protocol: EagerMulticast,\n    {field},\n\
-         {work}    expect: [\"always no_creation\"],\n{stop})\n",
+         {workload}    expect: [\"always no_creation\"],\n{stop})\n",
         option.trim_matches('-')
     )
 }
@@ -51,9 +51,9 @@ fn scenario(path: &str, option: &str, mut field: String) -> String {
 mod tests {
     use super::*;
 
-    /// What is listed without its meaning is of no use.
+    /// An option is useless in the reference unless it has a description and an example.
     #[test]
-    fn all_options_have_a_meaning_and_an_example() {
+    fn all_options_have_description_and_example() {
         let forms_of_nodes = |kind: &str| kind == "nodes" || kind == "list of nodes";
         for doc in describe(&[])
             .iter()

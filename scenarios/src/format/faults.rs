@@ -1,347 +1,350 @@
-//! What goes wrong, as a scenario says it.
+//! Faults, as specified in a scenario.
 
 use super::chaos::ChaosSettings;
 use super::nodes::NodeSet;
-use super::triggers::Trigger;
-use crate::reader::place::Place;
+use super::triggers::TriggerSpec;
+use crate::reader::source_span::SourceSpan;
 use crate::reader::units::Offset;
 use sim_core::kernel::random::{Delay, Probability};
-use sim_core::kernel::time::Span;
-use sim_core::sim::Lasting;
+use sim_core::kernel::time::SimDuration;
+use sim_core::sim::FaultDuration;
 
-/// One fault. Its id is `faults[index]`.
+/// A fault to inject. Its ID is `faults[index]`.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Fault {
-    /// Its place in the list of the file, from 0; those that are left out count.
+pub struct FaultSpec {
+    /// The zero-based index in the file's `faults` list. Faults removed by `--without` keep their indexes.
     pub index: usize,
-    /// What goes wrong.
+    /// The kind of fault and its parameters.
     pub kind: FaultKind,
-    /// It strikes again each time that so long has passed since it struck.
-    pub every: Option<Span>,
-    /// It does not strike again from this time on.
-    pub last: Option<Span>,
-    /// When it strikes; if none, it lasts from the start. See [`FaultAbout`] for which kinds have one.
-    pub trigger: Option<Trigger>,
-    /// When it is over.
-    pub end: Lasting,
-    /// The fault with every default filled in, on one line: what its draws depend on.
+    /// The period at which the fault repeats, measured from one activation to the next.
+    pub every: Option<SimDuration>,
+    /// The time at which the fault stops repeating.
+    pub repeat_until: Option<SimDuration>,
+    /// The trigger that activates the fault, or `None` if it is active from the start. [`FaultInfo`] describes which
+    /// kinds take a trigger.
+    pub trigger: Option<TriggerSpec>,
+    /// The duration or end time of the fault.
+    pub end: FaultDuration,
+    /// The fault as one line of RON, with all defaults filled in. The fault's random draws are keyed by this text.
     pub text: String,
-    /// Where it is written.
-    pub place: Place,
+    /// The source location of the fault.
+    pub span: SourceSpan,
 }
 
-/// What goes wrong.
+/// A kind of fault with its parameters.
 #[derive(Clone, Debug, PartialEq)]
 pub enum FaultKind {
-    /// These nodes stop; what they did not write down is gone. At its end they boot with what their disks hold.
+    /// The nodes crash and lose their volatile state. When the fault ends, they restart from their disks.
     Crash {
-        /// Which.
+        /// The target nodes.
         node: NodeSet,
-        /// What becomes of the disks.
+        /// The state of the disks after the crash.
         disk: DiskAfterCrash,
     },
-    /// These nodes leave the group. What their disks hold they know when they join again.
+    /// The nodes leave the group. They keep their disk contents in case they rejoin.
     Leave {
-        /// Which.
+        /// The target nodes.
         node: NodeSet,
     },
-    /// These nodes join the group. Who has not left before was no member until then.
+    /// The nodes join the group. A node that has not left earlier is not a member until it joins.
     Join {
-        /// Which.
+        /// The target nodes.
         node: NodeSet,
     },
-    /// These nodes come and go. All are there at first.
+    /// The nodes repeatedly leave and rejoin. All of them are members initially.
     Churn {
-        /// Which.
+        /// The target nodes.
         node: NodeSet,
-        /// How long one stays each time.
+        /// The distribution of session lengths.
         stays: Delay,
-        /// How long it is away each time.
+        /// The distribution of downtimes.
         away: Delay,
-        /// How likely it crashes instead of leaving.
+        /// The probability that a node crashes instead of leaving gracefully.
         crashes: Probability,
-        /// Nobody goes before; the first time that one stays begins here.
-        from: Span,
-        /// Nobody goes any more; who is away still comes back.
-        until: Option<Span>,
+        /// The start of the first session. No node leaves earlier.
+        from: SimDuration,
+        /// The time after which no node leaves. Absent nodes still rejoin.
+        until: Option<SimDuration>,
     },
-    /// These nodes take no event; what arrives waits for the end.
+    /// The nodes stop processing events. Incoming events are queued until the fault ends.
     Pause {
-        /// Which.
+        /// The target nodes.
         node: NodeSet,
-        /// In which order they take it then.
-        wakes: Wakes,
+        /// The order in which queued events are processed after the pause.
+        wakes: ResumeOrder,
     },
-    /// These nodes take time for every event.
+    /// The nodes take time to process each event.
     Slow {
-        /// Which.
+        /// The target nodes.
         node: NodeSet,
-        /// How long one event takes.
+        /// The processing time per event.
         processing: Delay,
     },
-    /// Whatever takes time on these nodes, as the service of a call, takes longer.
+    /// All service times on the nodes increase, such as the time to handle a call.
     BrownOut {
-        /// Which.
+        /// The target nodes.
         node: NodeSet,
-        /// So many thousandths of the time; above 1000.
+        /// The multiplier for service times, in thousandths. At least 1000.
         permille: u32,
     },
-    /// These nodes lose what they send or receive; at least one of the two is above zero.
+    /// The nodes drop messages that they send or receive. At least one of the probabilities is positive.
     Omission {
-        /// Which.
+        /// The target nodes.
         node: NodeSet,
-        /// How likely a copy that they send is lost.
+        /// The probability of dropping an outgoing message.
         send: Probability,
-        /// How likely a copy that reaches them is lost.
+        /// The probability of dropping an incoming message.
         receive: Probability,
     },
-    /// These nodes are in the hands of an adversary. It has no end.
+    /// An adversary controls the nodes. This fault is permanent.
     Byzantine {
-        /// Which.
+        /// The target nodes.
         node: NodeSet,
-        /// What they do, 1 to 64 behaviours.
-        behaviour: Vec<Behaviour>,
+        /// The behaviors of the nodes, from 1 to 64.
+        behaviors: Vec<BehaviorSpec>,
     },
-    /// Writes take time.
+    /// Disk writes take time.
     SlowDisk {
-        /// Of which nodes.
+        /// The target nodes.
         node: NodeSet,
-        /// How long one write takes.
+        /// The latency of one write.
         latency: Delay,
     },
-    /// The disk lies about syncing: the last writes before a crash are gone.
+    /// The disk acknowledges writes before they are durable, so a crash loses the most recent writes.
     LostWrites {
-        /// Of which nodes.
+        /// The target nodes.
         node: NodeSet,
-        /// How many, from 1.
+        /// The number of lost writes. At least 1.
         count: u64,
     },
     /// The last write before a crash is torn.
     TornWrite {
-        /// Of which nodes.
+        /// The target nodes.
         node: NodeSet,
     },
     /// Writes fail once the disk is full. A failed write stops the process.
     FullDisk {
-        /// Of which nodes.
+        /// The target nodes.
         node: NodeSet,
-        /// How much it holds, in bytes.
+        /// The disk capacity in bytes.
         capacity: u64,
     },
     /// Writes may fail. A failed write stops the process.
     FailingDisk {
-        /// Of which nodes.
+        /// The target nodes.
         node: NodeSet,
-        /// How likely one write fails; above zero.
+        /// The probability that a write fails. Always positive.
         p: Probability,
     },
-    /// Wall clocks are wrong from the start. It has no end.
+    /// Wall clocks have a constant offset from the start of the run. This fault is permanent.
     Skew {
-        /// Of which nodes.
+        /// The target nodes.
         node: NodeSet,
-        /// By how much.
+        /// The clock offset.
         offset: Skew,
     },
-    /// Clocks run at a wrong rate.
+    /// Clocks run too fast or too slow.
     Drift {
-        /// Of which nodes.
+        /// The target nodes.
         node: NodeSet,
-        /// At which.
+        /// The drift rate.
         rate: Drift,
     },
-    /// Wall clocks jump. It has no end.
+    /// Wall clocks jump. The offset is permanent.
     Step {
-        /// Of which nodes.
+        /// The target nodes.
         node: NodeSet,
-        /// By how much; not zero.
+        /// The size of the jump. Never zero.
         by: Offset,
     },
-    /// Nodes of different groups cannot talk. Who is in no group is cut from nobody.
+    /// Nodes in different groups cannot communicate. Nodes that are in no group are unaffected.
     Partition {
-        /// At least two.
+        /// The groups. There are at least two.
         groups: Vec<NodeSet>,
-        /// Comes and goes while it lasts.
+        /// The flapping pattern, if the partition is intermittent.
         flap: Option<Flap>,
     },
-    /// One direction only is cut.
+    /// An asymmetric partition, which blocks messages in one direction only.
     OneWay {
-        /// What they send
+        /// The senders whose messages are dropped.
         from: NodeSet,
-        /// does not reach these.
+        /// The receivers that the senders cannot reach.
         to: NodeSet,
-        /// Comes and goes while it lasts.
+        /// The flapping pattern, if the partition is intermittent.
         flap: Option<Flap>,
     },
-    /// Two halves of the others can talk to this node only, and not to each other. At least 3 nodes.
+    /// The cluster splits into two halves that can both reach one bridge node but cannot reach each other. Requires at
+    /// least 3 nodes.
     Bridge {
-        /// The node between them.
+        /// The bridge node.
         node: u32,
-        /// Comes and goes while it lasts.
+        /// The flapping pattern, if the partition is intermittent.
         flap: Option<Flap>,
     },
-    /// On a ring, every node can talk to the nearest ones that make up a majority with it, and no two nodes see the same
-    /// majority. At least 4 nodes.
+    /// The nodes form a ring in which each node can reach just enough of its nearest neighbors to form a majority. No
+    /// two nodes see the same majority. Requires at least 4 nodes.
     MajorityRing {
-        /// Comes and goes while it lasts.
+        /// The flapping pattern, if the partition is intermittent.
         flap: Option<Flap>,
     },
-    /// Each of these nodes can talk to nobody.
+    /// Each target node is disconnected from all other nodes.
     Isolate {
-        /// Which.
+        /// The target nodes.
         node: NodeSet,
-        /// Comes and goes while it lasts.
+        /// The flapping pattern, if the partition is intermittent.
         flap: Option<Flap>,
     },
-    /// A search draws other faults in its place. In a single run it does nothing.
+    /// A placeholder that a search replaces with random faults. It has no effect in a single run.
     Chaos(ChaosSettings),
 }
 
-/// In which order a node takes what waited while it was paused.
+/// The order in which a node processes the events that were queued while it was paused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wakes {
-    /// As it happened.
+pub enum ResumeOrder {
+    /// Arrival order.
     InOrder,
-    /// Timers first, as in a runtime that has a thread for them.
+    /// Timers first, as in a runtime with a dedicated timer thread.
     TimersFirst,
 }
 
-/// What becomes of a disk when its node crashes.
+/// The state of a node's disk after a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiskAfterCrash {
-    /// It keeps what was written.
+    /// The disk keeps its contents.
     Durable,
-    /// It is empty.
+    /// The disk is wiped.
     Lost,
 }
 
-/// What a traitor does. An empty list of kinds of messages means every kind.
+/// A behavior of a Byzantine node. An empty list of message kinds matches all kinds.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Behaviour {
-    /// Does not send.
+pub enum BehaviorSpec {
+    /// Drops outgoing messages.
     Silent {
-        /// These kinds of messages
+        /// The message kinds to drop.
         kinds: Vec<String>,
-        /// to these.
+        /// The receivers whose messages are dropped.
         to: NodeSet,
     },
-    /// Tells different nodes different things.
+    /// Sends conflicting messages to different nodes.
     Equivocate {
-        /// In these kinds of messages
+        /// The message kinds to alter.
         kinds: Vec<String>,
-        /// the first of these becomes the second; if there are none, a bit is flipped
+        /// The original value and its replacement. `None` flips a bit instead.
         values: Option<[String; 2]>,
-        /// for these; all are the second half.
+        /// The receivers of the altered message. `All` stands for the second half of the nodes.
         to: NodeSet,
     },
-    /// Changes what it sends.
+    /// Corrupts outgoing messages.
     Mutate {
-        /// In these kinds of messages.
+        /// The message kinds to corrupt.
         kinds: Vec<String>,
     },
-    /// Sends what it sent before once more.
+    /// Resends earlier messages.
     Replay {
-        /// Of these kinds of messages.
+        /// The message kinds to replay.
         kinds: Vec<String>,
     },
-    /// Holds back what it sends.
+    /// Delays outgoing messages.
     Delay {
-        /// For this time, above zero.
-        by: Span,
+        /// The added delay. Always positive.
+        by: SimDuration,
     },
-    /// Speaks in another's name.
+    /// Impersonates another node.
     Forge {
-        /// In whose.
+        /// The node to impersonate.
         sender: u32,
     },
-    /// Sends more copies than it should.
+    /// Sends each message multiple times.
     Flood {
-        /// So many of each message, from 2.
+        /// The number of copies of each message. At least 2.
         copies: u64,
-        /// Of these kinds of messages.
+        /// The message kinds to duplicate.
         kinds: Vec<String>,
     },
 }
 
-impl Behaviour {
-    /// As a file names it.
+impl BehaviorSpec {
+    /// Returns the behavior's keyword in scenario files.
     #[must_use]
     pub const fn name(&self) -> &'static str {
         match self {
-            Behaviour::Silent { .. } => "Silent",
-            Behaviour::Equivocate { .. } => "Equivocate",
-            Behaviour::Mutate { .. } => "Mutate",
-            Behaviour::Replay { .. } => "Replay",
-            Behaviour::Delay { .. } => "Delay",
-            Behaviour::Forge { .. } => "Forge",
-            Behaviour::Flood { .. } => "Flood",
+            BehaviorSpec::Silent { .. } => "Silent",
+            BehaviorSpec::Equivocate { .. } => "Equivocate",
+            BehaviorSpec::Mutate { .. } => "Mutate",
+            BehaviorSpec::Replay { .. } => "Replay",
+            BehaviorSpec::Delay { .. } => "Delay",
+            BehaviorSpec::Forge { .. } => "Forge",
+            BehaviorSpec::Flood { .. } => "Flood",
         }
     }
 }
 
-/// How far a clock is off.
+/// The offset of a skewed clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Skew {
-    /// So far; not zero.
+    /// A fixed, nonzero offset.
     By(Offset),
-    /// Drawn for each node, up to this far to either side; above zero.
-    Within(Span),
+    /// A random offset for each node, in either direction, up to this positive bound.
+    Within(SimDuration),
 }
 
-/// How wrong the rate of a clock is, in millionths: +100 gains 100 µs a second.
+/// The drift rate of a clock in parts per million. A clock with +100 gains 100 µs per second.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Drift {
-    /// This wrong, not zero; above -1,000,000, so that a clock never stands still.
+    /// A fixed, nonzero rate. It is greater than -1,000,000, so the clock never stops.
     Ppm(i32),
-    /// Drawn for each node, up to this much to either side; above zero and under 1,000,000.
+    /// A random rate for each node, in either direction, up to this bound. The bound is from 1 to 999,999.
     Within(u32),
 }
 
-/// A partition that comes and goes: it strikes cut, and changes after each of these times. Both are above zero.
+/// The pattern of a flapping partition. The links start down, then alternate between up and down. Both durations are
+/// positive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Flap {
-    /// So long the links are cut,
-    pub down: Span,
-    /// then so long they are not.
-    pub up: Span,
+    /// The time for which the links are down in each cycle.
+    pub down: SimDuration,
+    /// The time for which the links are up in each cycle.
+    pub up: SimDuration,
 }
 
-/// When does a fault of some kind begin?
+/// The ways in which a kind of fault can start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Begins {
-    /// It needs one.
+pub enum FaultStart {
+    /// Requires a trigger.
     OnTrigger,
-    /// It needs one, and that is a time.
-    AtATime,
-    /// On its trigger, a time or the event of any node, as it is there for all at once.
-    AllAtOnce,
-    /// On its trigger, or from the start.
-    FromTheStartOrOnTrigger,
-    /// Only from the start.
-    FromTheStart,
+    /// Requires a time as its trigger.
+    AtTime,
+    /// Requires a trigger, and starts on all nodes simultaneously. The trigger is a time or an event on any node.
+    Simultaneous,
+    /// Starts on a trigger if one is given, and otherwise at the start of the run.
+    OptionalTrigger,
+    /// Always starts at the start of the run.
+    AtStart,
 }
 
-/// Has a fault of some kind an end?
+/// The ways in which a kind of fault can end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ends {
-    /// Always; the name of the field with its time is given. `for` says how long instead.
-    Always(&'static str),
-    /// If there is one; the name of the field with its time is given. `for` says how long instead.
-    IfWritten(&'static str),
-    /// Never.
+pub enum FaultEnd {
+    /// Requires an end: either a time in the named field, or a duration in `for`.
+    Required(&'static str),
+    /// Takes an optional end: either a time in the named field, or a duration in `for`.
+    Optional(&'static str),
+    /// Never ends.
     Never,
 }
 
-/// What is known of a kind of fault.
+/// The start and end rules for a kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FaultAbout {
-    /// When it begins.
-    pub begins: Begins,
-    /// When it is over.
-    pub ends: Ends,
+pub struct FaultInfo {
+    /// The ways in which the fault can start.
+    pub start: FaultStart,
+    /// The ways in which the fault can end.
+    pub end: FaultEnd,
 }
 
 impl FaultKind {
-    /// As a file names it, which is as it is called here.
+    /// Returns the fault's keyword in scenario files, which is the name of the enum variant.
     #[must_use]
     pub fn name(&self) -> String {
         let text = format!("{self:?}");
@@ -350,9 +353,9 @@ impl FaultKind {
             .collect()
     }
 
-    /// In words, as part of a sentence: `crash`, `slow disk`.
+    /// Returns the name in lowercase words for use in messages, such as `crash` or `slow disk`.
     #[must_use]
-    pub fn words(&self) -> String {
+    pub fn display_name(&self) -> String {
         let mut words = String::new();
         for c in self.name().chars() {
             if c.is_ascii_uppercase() && !words.is_empty() {
@@ -363,7 +366,7 @@ impl FaultKind {
         words
     }
 
-    /// The nodes that it is about; none of a partition that is about links.
+    /// Returns the target nodes, or `None` for partitions and `Chaos`.
     #[must_use]
     pub const fn nodes(&self) -> Option<&NodeSet> {
         match self {
@@ -393,7 +396,7 @@ impl FaultKind {
         }
     }
 
-    /// What a search draws in its place, if it is `Chaos(..)`.
+    /// Returns the settings if this fault is `Chaos(..)`.
     #[must_use]
     pub const fn chaos(&self) -> Option<&ChaosSettings> {
         match self {
@@ -402,9 +405,9 @@ impl FaultKind {
         }
     }
 
-    /// The mark by which it finds whom it befalls when it strikes, if it does not know that before.
+    /// Returns the mark that selects the fault's target at run time, if the target is `Marked(..)`.
     #[must_use]
-    pub fn aim(&self) -> Option<&str> {
+    pub fn target_mark(&self) -> Option<&str> {
         let sets = match self {
             FaultKind::OneWay { from, to, .. } => [Some(from), Some(to)],
             FaultKind::Isolate { node, .. } => [Some(node), None],
@@ -416,7 +419,7 @@ impl FaultKind {
         })
     }
 
-    /// How it comes and goes, if it is a partition that does.
+    /// Returns the flapping pattern if this fault is a flapping partition.
     #[must_use]
     pub const fn flap(&self) -> Option<Flap> {
         match self {

@@ -1,144 +1,149 @@
-//! What lies between the protocol and the network, as a scenario says it.
+//! The link layer between the protocol and the network, as specified in a scenario.
 
 use std::fmt;
 
-use abstractions::link::Batching;
-use sim_core::kernel::time::Span;
+use abstractions::link::BatchConfig;
+use sim_core::kernel::time::SimDuration;
 
-use super::entry::Need;
+use super::entry::LinkGuarantee;
 use crate::reader::units::bytes_text;
 
-/// What lies between the protocol and the network.
+/// The link layer between the protocol and the network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Links {
-    /// Real layers, whose messages are counted, and no less than the protocol needs.
-    Built(Layer),
-    /// Nothing, but the network is taken to be perfect: textbook counts.
-    Assumed(Guarantee),
-    /// Real layers that are less than the protocol needs, on purpose.
-    Weaker(Layer),
+pub enum LinkSpec {
+    /// A simulated link layer that meets the protocol's requirements. Its messages are counted.
+    Built(LinkLayerSpec),
+    /// No link layer. The network is assumed to provide the guarantee, so message counts match the textbook.
+    Assumed(AssumedGuarantee),
+    /// A simulated link layer that is deliberately weaker than the protocol requires.
+    Weaker(LinkLayerSpec),
 }
 
-/// A link that is built.
+/// A link layer implementation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Layer {
-    /// Nothing: copies may be lost, duplicated, reordered.
+pub enum LinkLayerSpec {
+    /// The raw network. Messages may be lost, duplicated and reordered.
     FairLoss,
-    /// The same, with several messages in one.
-    Batching(Batching),
-    /// Sends everything again and again.
+    /// Fair-loss links that combine several messages into one batch.
+    Batching(BatchConfig),
+    /// Retransmits every message periodically.
     Stubborn {
-        /// After this time, above zero.
-        every: Span,
-        /// Until the receiver has acknowledged it, and not for ever.
+        /// The retransmission interval. Always positive.
+        every: SimDuration,
+        /// Whether retransmission stops once the receiver acknowledges the message.
         acks: bool,
     },
-    /// Acknowledges, sends again, delivers once.
-    Reliable(Retries),
-    /// The same, with what is delivered in stable storage before.
-    Logged(Retries),
-    /// Reliable, and in the order of sending.
-    Fifo(Retries),
-    /// Reliable, and nobody speaks in another's name.
-    Authenticated(Retries),
+    /// Uses acknowledgments, retransmission and deduplication to deliver each message exactly once.
+    Reliable(RetransmitSettings),
+    /// Reliable links that persist each message before delivering it.
+    Logged(RetransmitSettings),
+    /// Reliable links that deliver messages in send order.
+    Fifo(RetransmitSettings),
+    /// Reliable links on which the sender cannot be forged.
+    Authenticated(RetransmitSettings),
 }
 
-/// How a link sends again what is not acknowledged.
+/// The retransmission settings of a link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Retries {
-    /// After this time, above zero; if none, after a time that follows what is measured.
-    pub rto: Option<Span>,
-    /// So many times in all, from 1; if none, the link never gives up.
+pub struct RetransmitSettings {
+    /// A fixed, positive retransmission timeout. `None` adapts the timeout to the measured round-trip time.
+    pub rto: Option<SimDuration>,
+    /// The maximum number of transmissions per message, at least 1. `None` means unlimited.
     pub attempts: Option<u32>,
-    /// As many messages are under way at once as the network takes.
+    /// Whether a congestion window limits the number of messages in flight.
     pub congestion: bool,
 }
 
-/// What an assumed link promises.
+/// The guarantee of assumed links.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Guarantee {
-    /// Nothing is lost or duplicated.
+pub enum AssumedGuarantee {
+    /// Messages are neither lost nor duplicated.
     Reliable,
-    /// Nor does it arrive out of order.
+    /// Reliable, with delivery in send order.
     Fifo,
-    /// Nothing is lost or duplicated, and nobody speaks in another's name.
+    /// Reliable, and the sender cannot be forged.
     Authenticated,
 }
 
-impl Links {
-    /// What they promise.
+impl LinkSpec {
+    /// Returns the guarantee that these links provide.
     #[must_use]
-    pub const fn promise(&self) -> Need {
+    pub const fn guarantee(&self) -> LinkGuarantee {
         match self {
-            Links::Built(layer) | Links::Weaker(layer) => layer.promise(),
-            Links::Assumed(Guarantee::Reliable) => Need::Reliable,
-            Links::Assumed(Guarantee::Fifo) => Need::Fifo,
-            Links::Assumed(Guarantee::Authenticated) => Need::Authenticated,
+            LinkSpec::Built(layer) | LinkSpec::Weaker(layer) => layer.guarantee(),
+            LinkSpec::Assumed(AssumedGuarantee::Reliable) => LinkGuarantee::Reliable,
+            LinkSpec::Assumed(AssumedGuarantee::Fifo) => LinkGuarantee::Fifo,
+            LinkSpec::Assumed(AssumedGuarantee::Authenticated) => LinkGuarantee::Authenticated,
         }
     }
 
-    /// Is the network taken to be perfect?
+    /// Returns whether the guarantee is assumed rather than implemented by a link layer.
     #[must_use]
     pub const fn is_assumed(&self) -> bool {
-        matches!(self, Links::Assumed(_))
+        matches!(self, LinkSpec::Assumed(_))
     }
 }
 
-impl Layer {
-    /// What it promises over a network that may lose, duplicate and reorder.
+impl LinkLayerSpec {
+    /// Returns the guarantee that this layer provides over a network that may lose, duplicate and reorder messages.
     #[must_use]
-    pub const fn promise(&self) -> Need {
+    pub const fn guarantee(&self) -> LinkGuarantee {
         match self {
-            Layer::FairLoss | Layer::Batching(_) => Need::FairLoss,
-            Layer::Stubborn { .. } => Need::Stubborn,
-            Layer::Reliable(_) => Need::Reliable,
-            Layer::Logged(_) => Need::Logged,
-            Layer::Fifo(_) => Need::Fifo,
-            Layer::Authenticated(_) => Need::Authenticated,
+            LinkLayerSpec::FairLoss | LinkLayerSpec::Batching(_) => LinkGuarantee::FairLoss,
+            LinkLayerSpec::Stubborn { .. } => LinkGuarantee::Stubborn,
+            LinkLayerSpec::Reliable(_) => LinkGuarantee::Reliable,
+            LinkLayerSpec::Logged(_) => LinkGuarantee::Logged,
+            LinkLayerSpec::Fifo(_) => LinkGuarantee::Fifo,
+            LinkLayerSpec::Authenticated(_) => LinkGuarantee::Authenticated,
         }
     }
 }
 
-/// As a file says it.
-impl fmt::Display for Links {
+/// Formats the links in scenario syntax.
+impl fmt::Display for LinkSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Links::Built(layer) => layer.fmt(f),
-            Links::Assumed(guarantee) => write!(f, "Assumed({guarantee:?})"),
-            Links::Weaker(layer) => write!(f, "Weaker({layer})"),
+            LinkSpec::Built(layer) => layer.fmt(f),
+            LinkSpec::Assumed(guarantee) => write!(f, "Assumed({guarantee:?})"),
+            LinkSpec::Weaker(layer) => write!(f, "Weaker({layer})"),
         }
     }
 }
 
-/// As a file says it, without what is left to its default.
-impl fmt::Display for Layer {
+/// Formats the layer in scenario syntax, omitting optional settings that are not set.
+impl fmt::Display for LinkLayerSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.promise().name())?;
+        f.write_str(self.guarantee().name())?;
         let mut options = Vec::new();
         match self {
-            Layer::FairLoss => {}
-            Layer::Batching(Batching {
-                messages,
-                bytes,
+            LinkLayerSpec::FairLoss => {}
+            LinkLayerSpec::Batching(BatchConfig {
+                max_messages,
+                max_bytes,
                 linger,
             }) => {
-                let bytes = Some(*bytes).filter(|bytes| *bytes < u64::MAX);
-                let bytes = bytes.map(|bytes| format!("bytes: \"{}\", ", bytes_text(bytes)));
+                let max_bytes = Some(*max_bytes).filter(|max_bytes| *max_bytes < u64::MAX);
+                let max_bytes =
+                    max_bytes.map(|max_bytes| format!("bytes: \"{}\", ", bytes_text(max_bytes)));
                 options.push(format!(
-                    "batching: (messages: {messages}, {}linger: \"{linger}\")",
-                    bytes.unwrap_or_default()
+                    "batching: (messages: {max_messages}, {}linger: \"{linger}\")",
+                    max_bytes.unwrap_or_default()
                 ));
             }
-            Layer::Stubborn { every, acks } => {
+            LinkLayerSpec::Stubborn { every, acks } => {
                 options.push(format!("every: \"{every}\""));
                 options.extend(acks.then(|| "acks: true".to_owned()));
             }
-            Layer::Reliable(retries)
-            | Layer::Logged(retries)
-            | Layer::Fifo(retries)
-            | Layer::Authenticated(retries) => {
+            LinkLayerSpec::Reliable(retries)
+            | LinkLayerSpec::Logged(retries)
+            | LinkLayerSpec::Fifo(retries)
+            | LinkLayerSpec::Authenticated(retries) => {
                 options.extend(retries.rto.map(|rto| format!("rto: \"{rto}\"")));
-                options.extend(retries.attempts.map(|most| format!("attempts: {most}")));
+                options.extend(
+                    retries
+                        .attempts
+                        .map(|attempts| format!("attempts: {attempts}")),
+                );
                 options.extend(retries.congestion.then(|| "congestion: true".to_owned()));
             }
         }

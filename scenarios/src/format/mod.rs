@@ -1,13 +1,15 @@
-//! The scenario format: from a text and what the command line adds to it, to a [`Scenario`].
+//! The scenario file format. Parses a file and its command-line overrides into a [`Scenario`].
 //!
 //! ```text
 //! text ──ron──▶ one level at a time (raw) ──▶ Fields: read, check, record, describe ──▶ Scenario
-//!                 ▲ overrides: variant, -p, --set                  └─▶ problems, all of them
+//!                 ▲ overrides: variant, -p, --set                  └─▶ all diagnostics
 //! ```
 //!
-//! ron decides what is legal syntax; its first error ends the reading. After that everything that is wrong is
-//! collected and reported together. **A field is declared once**: the call that reads it names its default and
-//! its documentation, so that the reader, the resolved file and `stormglass explain` cannot drift apart.
+//! The `ron` crate checks the syntax, and parsing stops at the first syntax error. All other diagnostics are collected
+//! and reported together.
+//!
+//! **Each field is declared once.** The call that reads a field also supplies its default and its description, so the
+//! parser, the resolved scenario and `stormglass explain` always agree.
 
 mod axis;
 mod batching;
@@ -25,7 +27,7 @@ mod declare_regions;
 mod declare_sweep;
 mod declare_topology;
 mod declare_trigger;
-mod declare_work;
+mod declare_workload;
 mod entry;
 mod examples;
 mod expect;
@@ -36,25 +38,25 @@ mod nodes;
 mod read;
 mod recorded;
 mod scenario;
-mod single;
+mod scripted;
 mod sweep;
-mod sweep_expect;
+mod sweep_assertions;
 mod triggers;
 
 pub use crate::reader::amount::{Amount, Dimension};
 pub use crate::reader::codes::{Code, Explanation, UnknownCode};
+pub use crate::reader::diagnostic::{Diagnostic, Edits, Severity};
 pub use crate::reader::expr::{Value, formula};
 pub use crate::reader::fields::Fields;
 pub use crate::reader::forms::{Form, Leaf, built, list, structure};
-pub use crate::reader::leaves::{
-    flag, number, one_named, one_of, probability, signed, signed_time, size, text, time,
-    time_above_zero, whole,
-};
-pub use crate::reader::place::{Place, SourceId, Sources};
-pub use crate::reader::problem::{Edits, Problem, Severity};
 pub use crate::reader::range::range;
 pub use crate::reader::rate::{Rate, RateError};
 pub use crate::reader::render::{Look, human, json, short};
+pub use crate::reader::scalars::{
+    flag, number, one_named, one_of, probability, signed, signed_time, size, text, time,
+    time_above_zero, whole,
+};
+pub use crate::reader::source_span::{SourceId, SourceSpan, Sources};
 pub use crate::reader::units::{Offset, bytes_text, read_bytes, rounded_bytes};
 pub use crate::reader::variation::Variation;
 pub use crate::reader::vocabulary::{FieldDoc, Vocabulary, Word};
@@ -62,30 +64,38 @@ pub use crate::reader::words::similar;
 pub use batching::batching;
 pub use chaos::{ChaosSettings, FaultFamily};
 pub use declare::NODES_MAX;
-pub use declare_delay::law;
-pub use declare_faults::kinds_of_faults;
+pub use declare_delay::delay_distribution;
+pub use declare_faults::fault_kinds;
 pub use entry::{
-    About, Beginning, Configured, Cost, Entry, Mark, Messages, MetricAbout, Need, Resilience,
-    Samples, Unit,
+    ConfiguredProtocol, FaultTolerance, LinkGuarantee, MarkInfo, MessageComplexity, MessageCost,
+    MetricInfo, MetricKind, MetricUnit, ProtocolInfo, RegistryEntry, Template,
 };
 pub use examples::examples;
-pub use expect::{Bound, Comparison, Expectation, Sentence, Statistic, Term, TimeWindow};
-pub use faults::{
-    Begins, Behaviour, DiskAfterCrash, Drift, Ends, Fault, FaultAbout, FaultKind, Flap, Skew, Wakes,
+pub use expect::{
+    Assertion, AssertionKind, Comparison, MetricExpr, Statistic, Threshold, TimeWindow,
 };
-pub use links::{Guarantee, Layer, Links, Retries};
-pub use network::{Between, ChannelChanges, ChannelModel, Network, Regions, Routing, Timing};
+pub use faults::{
+    BehaviorSpec, DiskAfterCrash, Drift, FaultEnd, FaultInfo, FaultKind, FaultSpec, FaultStart,
+    Flap, ResumeOrder, Skew,
+};
+pub use links::{AssumedGuarantee, LinkLayerSpec, LinkSpec, RetransmitSettings};
+pub use network::{
+    ChannelChanges, ChannelOverride, ChannelSpec, NetworkSpec, Regions, Routing, Timing,
+};
 pub use nodes::{NodeSet, node, nodes};
 pub(crate) use read::read_tree;
-pub use read::{Overrides, Reading, Variant, describe, is_meant, read, validate};
-pub use recorded::Recording;
-pub use scenario::{Interval, Job, Places, Scenario, Schedule, Stop, StopWhen, Trace};
+pub use read::{Overrides, ReadResult, Variant, describe, includes_point, read, validate};
+pub use recorded::NetworkRecording;
+pub use scenario::{
+    FieldSpans, RequestInterval, RequestSchedule, Scenario, StopConditions, StopWhen, TraceLevel,
+    WorkloadEntry,
+};
+pub use scripted::{DelayedMessage, MessageSelector, ScriptedDelivery, ScriptedTimer};
 pub use sim_core::kernel::random::{Delay, Probability};
-pub use sim_core::sim::{Lasting, Loss};
-pub use single::{Delivery, Expiry, Late, SingleMessage};
-pub use sweep::{Axis, PredictedValues, Prediction, Seeds, Sweep};
-pub use sweep_expect::{MetricTerm, SweepClaim, SweepExpectation, bound, value};
-pub use triggers::{Trigger, TriggerEvent};
+pub use sim_core::sim::{FaultDuration, Loss};
+pub use sweep::{PredictedValues, Prediction, Sweep, SweepAxis, SweepSeeds};
+pub use sweep_assertions::{SweepAssertion, SweepAssertionKind, SweepMetric, bound, value};
+pub use triggers::{TriggerEvent, TriggerSpec};
 
 #[cfg(test)]
 mod tests;

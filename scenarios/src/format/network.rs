@@ -1,170 +1,183 @@
-//! What the network and the links above it do, as a scenario says it.
+//! Network, routing and timing models, as specified in a scenario.
 
 use super::nodes::NodeSet;
-use super::recorded::Recording;
-use super::single::{Delivery, Expiry, Late};
-use crate::reader::place::Place;
+use super::recorded::NetworkRecording;
+use super::scripted::{DelayedMessage, ScriptedDelivery, ScriptedTimer};
 use crate::reader::rate::Rate;
+use crate::reader::source_span::SourceSpan;
 use sim_core::kernel::random::{Delay, Probability};
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 use sim_core::sim::Loss;
 use std::ops::Deref;
 
-/// How a message finds its way in a topology.
+/// The strategy for routing messages on a topology.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Routing {
-    /// To neighbours only: what is sent to another has no link, and is dropped.
+    /// Messages reach only direct neighbors. A message to any other node is dropped.
     Direct,
-    /// Every node passes on what it sees for the first time.
+    /// Each node forwards a message the first time that it receives it.
     Flooding {
-        /// Over so many links at most, from 1; `None`: as far as there are nodes that have not seen it.
+        /// The maximum number of hops, at least 1. `None` means unlimited.
         ttl: Option<u32>,
     },
 }
 
-/// What is known of how long things take.
+/// The timing model of the system.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Timing {
-    /// Nothing.
+    /// Message delays are unbounded.
     Asynchronous,
-    /// From some time on no message takes longer than a bound.
+    /// Message delays are bounded after the global stabilization time.
     PartiallySynchronous {
-        /// Time since the start.
-        gst: Span,
-        /// Above zero.
-        bound: Span,
+        /// The global stabilization time (GST), measured from the start of the run.
+        gst: SimDuration,
+        /// The maximum message delay after GST. Always positive.
+        bound: SimDuration,
     },
-    /// It is written out when timers run out.
+    /// Timers fire according to an explicit script.
     Written {
-        /// The only ones that do. None runs out before its time.
-        timers: Vec<Expiry>,
+        /// The only timers that fire. A timer never fires before its deadline.
+        timers: Vec<ScriptedTimer>,
     },
 }
 
-/// What the network does to a message. As a [`ChannelModel`] it is what holds where nothing else is said.
+/// The network model. Dereferences to the default [`ChannelSpec`].
 #[derive(Clone, Debug, PartialEq)]
-pub struct Network {
-    /// What holds where [`Network::between`] says nothing else.
-    pub everywhere: ChannelModel,
-    /// Frames carry a checksum, so that corruption becomes loss.
+pub struct NetworkSpec {
+    /// The settings for all channels that [`NetworkSpec::overrides`] does not override.
+    pub default_channel: ChannelSpec,
+    /// Whether frames carry a checksum, which turns corruption into loss.
     pub checksum: bool,
-    /// What differs between some nodes; of two entries for one link the later wins.
-    pub between: Vec<Between>,
-    /// Where the nodes are, and how far apart.
+    /// Overrides for specific channels. If two entries match the same link, the later one takes precedence.
+    pub between: Vec<ChannelOverride>,
+    /// The placement of nodes in regions, and the latencies between regions.
     pub regions: Option<Regions>,
-    /// The only messages that arrive, if they are written out.
-    pub deliver: Option<Vec<Delivery>>,
-    /// Messages that take longer than others.
-    pub late: Vec<Late>,
+    /// An explicit delivery script. If it is set, only these messages are delivered.
+    pub deliver: Option<Vec<ScriptedDelivery>>,
+    /// Individual messages with an extra delay.
+    pub late: Vec<DelayedMessage>,
 }
 
-/// Regions with the times that messages take between them.
+/// A set of regions and the latencies between them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Regions {
-    /// Their names.
+    /// The region names.
     pub names: Vec<String>,
-    /// From each region to each, row by row.
-    pub delays: Vec<Span>,
-    /// The region of each node, by its place; the list is repeated from the start.
-    pub of: Vec<u32>,
+    /// The matrix of one-way latencies, in row-major order with one row per source region.
+    pub delays: Vec<SimDuration>,
+    /// The region index of each node. The list repeats if there are more nodes than entries.
+    pub node_regions: Vec<u32>,
 }
 
-impl Deref for Network {
-    type Target = ChannelModel;
+impl Deref for NetworkSpec {
+    type Target = ChannelSpec;
 
-    fn deref(&self) -> &ChannelModel {
-        &self.everywhere
+    fn deref(&self) -> &ChannelSpec {
+        &self.default_channel
     }
 }
 
-/// What one direction of a link does to a copy.
+/// The model of a channel, which is one direction of a link.
 #[derive(Clone, Debug, PartialEq)]
-pub struct ChannelModel {
-    /// How long a copy travels.
+pub struct ChannelSpec {
+    /// The distribution of message latencies.
     pub latency: Delay,
-    /// How likely it is lost.
+    /// The message loss model.
     pub loss: Loss,
-    /// How likely it arrives twice.
+    /// The probability that a message is duplicated.
     pub duplicate: Probability,
-    /// How likely some of its bytes change.
+    /// The probability that a message is corrupted.
     pub corrupt: Probability,
-    /// Copies do not overtake each other.
+    /// Whether messages are delivered in send order.
     pub fifo: bool,
-    /// How much passes; no limit if none.
+    /// The bandwidth, or `None` if it is unlimited.
     pub bandwidth: Option<Rate>,
-    /// How a real channel fared over time, besides the latency and the loss. If it limits how much passes, there is no bandwidth.
-    pub recorded: Option<Recording>,
-    /// Bytes that may wait for their turn before what comes is dropped; plays a part only where the channel is limited.
+    /// Recorded conditions of a real channel, applied in addition to `latency` and `loss`. If the recording limits the
+    /// bandwidth, `bandwidth` is `None`.
+    pub recorded: Option<NetworkRecording>,
+    /// The queue capacity in bytes. Messages that do not fit are dropped. Used only if the bandwidth is limited.
     pub queue: u64,
 }
 
-impl ChannelModel {
-    /// Is there a limit to how much passes?
+impl ChannelSpec {
+    /// Returns whether the bandwidth is limited.
     #[must_use]
     pub fn is_limited(&self) -> bool {
-        self.bandwidth.is_some() || self.recorded.as_ref().is_some_and(Recording::is_limited)
+        self.bandwidth.is_some()
+            || self
+                .recorded
+                .as_ref()
+                .is_some_and(NetworkRecording::is_limited)
     }
 }
 
-/// What differs from the network's [`ChannelModel`] between some nodes.
+/// An override of the default [`ChannelSpec`] for the channels between two sets of nodes.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Between {
-    /// Its place in the list, from 0.
+pub struct ChannelOverride {
+    /// The zero-based index in the `between` list.
     pub index: usize,
     /// The senders.
     pub from: NodeSet,
     /// The receivers.
     pub to: NodeSet,
-    /// In the other direction too.
+    /// Whether the override also applies in the reverse direction.
     pub both: bool,
-    /// What differs.
-    pub differs: ChannelChanges,
-    /// The entry with every default filled in, on one line: what its draws depend on.
+    /// The overridden settings.
+    pub changes: ChannelChanges,
+    /// The entry as one line of RON, with all defaults filled in. The entry's random draws are keyed by this text.
     pub text: String,
-    /// Where it is written.
-    pub place: Place,
+    /// The source location of the entry.
+    pub span: SourceSpan,
 }
 
-/// Some fields of a [`ChannelModel`]; what is none is left as it is.
+/// A partial [`ChannelSpec`]. Fields that are `None` keep their existing values.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ChannelChanges {
-    /// See [`ChannelModel::latency`].
+    /// See [`ChannelSpec::latency`].
     pub latency: Option<Delay>,
-    /// See [`ChannelModel::loss`].
+    /// See [`ChannelSpec::loss`].
     pub loss: Option<Loss>,
-    /// See [`ChannelModel::duplicate`].
+    /// See [`ChannelSpec::duplicate`].
     pub duplicate: Option<Probability>,
-    /// See [`ChannelModel::corrupt`].
+    /// See [`ChannelSpec::corrupt`].
     pub corrupt: Option<Probability>,
-    /// See [`ChannelModel::fifo`].
+    /// See [`ChannelSpec::fifo`].
     pub fifo: Option<bool>,
-    /// See [`ChannelModel::bandwidth`].
+    /// See [`ChannelSpec::bandwidth`].
     pub bandwidth: Option<Rate>,
-    /// See [`ChannelModel::recorded`].
-    pub recorded: Option<Recording>,
-    /// See [`ChannelModel::queue`].
+    /// See [`ChannelSpec::recorded`].
+    pub recorded: Option<NetworkRecording>,
+    /// See [`ChannelSpec::queue`].
     pub queue: Option<u64>,
 }
 
 impl ChannelChanges {
-    /// Does it say how much passes?
+    /// Returns whether these changes set a bandwidth limit.
     #[must_use]
     pub fn is_limited(&self) -> bool {
-        self.bandwidth.is_some() || self.recorded.as_ref().is_some_and(Recording::is_limited)
+        self.bandwidth.is_some()
+            || self
+                .recorded
+                .as_ref()
+                .is_some_and(NetworkRecording::is_limited)
     }
 
-    /// `channel` with these changes.
+    /// Returns a copy of `channel` with these changes applied.
     #[must_use]
-    pub fn over(&self, channel: &ChannelModel) -> ChannelModel {
-        // Of a bandwidth and a recording that limits it the one that is written here says how much passes.
-        let is_limited = self.recorded.as_ref().is_some_and(Recording::is_limited);
-        let other = channel.recorded.as_ref();
+    pub fn apply_to(&self, channel: &ChannelSpec) -> ChannelSpec {
+        // Both `bandwidth` and a recording can limit the bandwidth. A limit in these changes replaces an inherited
+        // limit of either kind.
+        let is_limited = self
+            .recorded
+            .as_ref()
+            .is_some_and(NetworkRecording::is_limited);
+        let inherited = channel.recorded.as_ref();
         let recorded = match (&self.recorded, self.bandwidth) {
             (Some(own), _) => Some(own.clone()),
-            (None, Some(_)) => other.and_then(Recording::without_limit),
-            (None, None) => other.cloned(),
+            (None, Some(_)) => inherited.and_then(NetworkRecording::without_limit),
+            (None, None) => inherited.cloned(),
         };
-        ChannelModel {
+        ChannelSpec {
             latency: self
                 .latency
                 .clone()

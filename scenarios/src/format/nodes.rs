@@ -1,53 +1,56 @@
-//! Sets of nodes: `3`, `[1, 4]`, `0..=3`, `All`, `First(k)`, `Random(count: 2)`.
+//! Node sets: `3`, `[1, 4]`, `0..=3`, `All`, `First(k)`, `Random(count: 2)`.
 
+use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::fields::{At, Fields};
 use crate::reader::forms::{Leaf, list};
-use crate::reader::leaves::{plain, probability, text, whole};
-use crate::reader::problem::{Code, Problem};
 use crate::reader::range::range;
 use crate::reader::raw::{Opened, Raw};
-use crate::reader::resolved::Ron;
+use crate::reader::resolved::RonValue;
+use crate::reader::scalars::{plain, probability, text, whole};
 use crate::reader::vocabulary::{NOTHING, Vocabulary};
 use crate::reader::words::shown;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::random::{Draws, Probability};
 use std::collections::BTreeSet;
 
-/// Which nodes, as the scenario says it.
+/// A set of nodes, as specified in a scenario.
 #[derive(Clone, Debug, PartialEq)]
 pub enum NodeSet {
     /// One node.
     One(u32),
-    /// These, ascending, each once.
+    /// An explicit list, sorted and without duplicates.
     List(Vec<u32>),
-    /// From the first to the last, both included.
+    /// An inclusive range.
     Range(u32, u32),
     /// Every node.
     All,
-    /// The first so many.
+    /// The first `k` nodes.
     First(u32),
-    /// So many, drawn anew in every run, none of `except`.
+    /// A fixed number of nodes, sampled randomly in each run.
     Count {
-        /// How many.
+        /// The number of nodes to sample.
         count: u32,
-        /// Never these, ascending.
+        /// The nodes to exclude, in ascending order.
         except: Vec<u32>,
     },
-    /// This share of all nodes, rounded to the nearest number, halves up, none of `except`.
+    /// A fraction of the nodes, sampled randomly in each run. The count is rounded to the nearest integer, with halves
+    /// rounded up.
     Fraction {
-        /// Of all nodes.
+        /// The fraction of all nodes, including the excluded ones.
         fraction: Probability,
-        /// Never these, ascending.
+        /// The nodes to exclude, in ascending order.
         except: Vec<u32>,
     },
-    /// Who has left this mark last when it matters, such as a leader. Only faults look for it.
+    /// The node that most recently emitted this mark when the fault fires, such as the current leader. Valid only in
+    /// faults.
     Marked(String),
 }
 
 impl NodeSet {
-    /// The nodes of a cluster of `nodes` that are meant, ascending.
+    /// Returns the members of the set in ascending order, for a cluster of size `nodes`.
     ///
-    /// Random sets take the first lanes of `draws`: one lane a member. Who will leave a mark nobody knows: that set is empty.
+    /// A random set consumes the first lanes of `draws`, one per member. A `Marked` set resolves to an empty list
+    /// because its member is not known before the run.
     #[must_use]
     pub fn resolve(&self, nodes: u32, draws: Draws) -> Vec<NodeId> {
         match self {
@@ -58,14 +61,14 @@ impl NodeSet {
             NodeSet::First(count) => (0..*count).map(NodeId).collect(),
             NodeSet::Count { count, except } => sample(nodes, *count, except, draws),
             NodeSet::Fraction { fraction, except } => {
-                sample(nodes, share(*fraction, nodes), except, draws)
+                sample(nodes, fraction_of(*fraction, nodes), except, draws)
             }
             NodeSet::Marked(_) => Vec::new(),
         }
     }
 
-    /// The nodes that are meant, as ranges from a first to a last node; none if they are drawn.
-    pub(crate) fn certain(&self, nodes: u32) -> Option<Vec<(u32, u32)>> {
+    /// Returns the members as inclusive ranges, or `None` if the set is random or is selected by a mark.
+    pub(crate) fn static_ranges(&self, nodes: u32) -> Option<Vec<(u32, u32)>> {
         Some(match self {
             NodeSet::One(node) => vec![(*node, *node)],
             NodeSet::List(list) => list.iter().map(|node| (*node, *node)).collect(),
@@ -90,33 +93,37 @@ impl NodeSet {
             NodeSet::All => nodes.into(),
             NodeSet::First(count) => (*count).into(),
             NodeSet::Count { count, except } => sampled(*count, except),
-            NodeSet::Fraction { fraction, except } => sampled(share(*fraction, nodes), except),
+            NodeSet::Fraction { fraction, except } => {
+                sampled(fraction_of(*fraction, nodes), except)
+            }
             NodeSet::Marked(_) => 0,
         }
     }
 
-    fn ron(&self) -> Ron {
-        let list = |nodes: &[u32]| Ron::List(nodes.iter().map(plain).collect());
+    fn ron(&self) -> RonValue {
+        let list = |nodes: &[u32]| RonValue::List(nodes.iter().map(plain).collect());
         let random = |key, value, except| {
-            Ron::Struct("Random".to_owned(), vec![(key, value), ("except", except)])
+            RonValue::Struct("Random".to_owned(), vec![(key, value), ("except", except)])
         };
         match self {
             NodeSet::One(node) => plain(node),
             NodeSet::List(nodes) => list(nodes),
-            NodeSet::Range(first, last) => Ron::Leaf(format!("{first}..={last}")),
-            NodeSet::All => Ron::Leaf("All".to_owned()),
-            NodeSet::First(count) => Ron::Tuple("First".to_owned(), vec![plain(count)]),
+            NodeSet::Range(first, last) => RonValue::Leaf(format!("{first}..={last}")),
+            NodeSet::All => RonValue::Leaf("All".to_owned()),
+            NodeSet::First(count) => RonValue::Tuple("First".to_owned(), vec![plain(count)]),
             NodeSet::Count { count, except } => random("count", plain(count), list(except)),
             NodeSet::Fraction { fraction, except } => {
                 random("fraction", plain(fraction), list(except))
             }
-            NodeSet::Marked(name) => Ron::Tuple("Marked".to_owned(), vec![Ron::text(name)]),
+            NodeSet::Marked(name) => {
+                RonValue::Tuple("Marked".to_owned(), vec![RonValue::text(name)])
+            }
         }
     }
 }
 
-/// `fraction` of `nodes`, to the nearest number.
-fn share(fraction: Probability, nodes: u32) -> u32 {
+/// Returns `fraction * nodes`, rounded to the nearest integer.
+fn fraction_of(fraction: Probability, nodes: u32) -> u32 {
     if fraction.is_always() {
         return nodes;
     }
@@ -124,23 +131,26 @@ fn share(fraction: Probability, nodes: u32) -> u32 {
     u32::try_from(share).unwrap_or(nodes)
 }
 
-/// `count` nodes that are not in `except`, each set as likely: Floyd's algorithm, in memory of the size of the sample.
+/// Samples `count` nodes uniformly from those not in `except`. Uses Floyd's algorithm, which needs O(`count`) memory.
 fn sample(nodes: u32, count: u32, except: &[u32], draws: Draws) -> Vec<NodeId> {
     let except = &except[..except.partition_point(|node| *node < nodes)];
-    let free = nodes - u32::try_from(except.len()).unwrap_or(nodes).min(nodes);
+    let eligible = nodes - u32::try_from(except.len()).unwrap_or(nodes).min(nodes);
     let mut ranks = BTreeSet::new();
-    for (lane, top) in (0..).zip(free - count.min(free)..free) {
+    for (lane, top) in (0..).zip(eligible - count.min(eligible)..eligible) {
         let drawn = draws.below(lane, u64::from(top) + 1);
         let drawn = u32::try_from(drawn).unwrap_or(top);
         if !ranks.insert(drawn) {
             ranks.insert(top);
         }
     }
-    // A rank counts the nodes that may be taken: step over the others.
+    // A rank is an index among the eligible nodes. Convert it to a node ID by skipping the excluded nodes.
     let mut skipped = 0;
-    let mut left = except.iter().peekable();
+    let mut exclusions = except.iter().peekable();
     let node = |rank: u32| {
-        while left.next_if(|taboo| **taboo <= rank + skipped).is_some() {
+        while exclusions
+            .next_if(|excluded| **excluded <= rank + skipped)
+            .is_some()
+        {
             skipped += 1;
         }
         NodeId(rank + skipped)
@@ -148,7 +158,7 @@ fn sample(nodes: u32, count: u32, except: &[u32], draws: Draws) -> Vec<NodeId> {
     ranks.into_iter().map(node).collect()
 }
 
-/// What may be written for a set of nodes.
+/// Examples of each node set syntax, for help text.
 const FORMS: [&str; 7] = [
     "3",
     "[1, 4]",
@@ -160,35 +170,35 @@ const FORMS: [&str; 7] = [
 ];
 
 static SETS: Vocabulary = Vocabulary {
-    noun: "set of nodes",
+    noun: "node set",
     ..NOTHING
 };
 
-/// One node that exists, by its number.
+/// Returns a parser for the ID of an existing node.
 #[must_use]
 pub fn node() -> Leaf<NodeId> {
     let ron = |node: &NodeId| plain(&node.0);
     Leaf::new("node", NodeId(0), ron, |at, raw| at.node(raw).map(NodeId))
 }
 
-/// The names of sets; the last is known only while a run goes on.
+/// The names of the node set constructors. The last one can only be resolved during a run.
 const NAMES: [&str; 4] = ["All", "First", "Random", "Marked"];
 
-/// A set of nodes: `3`, `[1, 4]`, `All`.
+/// Returns a parser for a node set, such as `3`, `[1, 4]` or `All`.
 #[must_use]
 pub fn nodes() -> Leaf<NodeSet> {
-    set_of_nodes(&NAMES[..3])
+    node_set_parser(&NAMES[..3])
 }
 
-/// The same for whom a fault befalls, which may be who has left a mark last: `Marked("leader_elected")`.
-pub(super) fn victims() -> Leaf<NodeSet> {
-    let mut leaf = set_of_nodes(&NAMES);
+/// Returns a parser for the targets of a fault. It accepts any node set, and also `Marked("leader_elected")`.
+pub(super) fn fault_targets() -> Leaf<NodeSet> {
+    let mut leaf = node_set_parser(&NAMES);
     let marked = "Marked(\"leader_elected\")".to_owned();
     leaf.notation.options.push(marked);
     leaf
 }
 
-fn set_of_nodes(names: &'static [&'static str]) -> Leaf<NodeSet> {
+fn node_set_parser(names: &'static [&'static str]) -> Leaf<NodeSet> {
     let one = NodeSet::One(0);
     let mut leaf = Leaf::of_node("nodes", one, NodeSet::ron, |at, node| {
         let raw = node.raw?;
@@ -201,7 +211,7 @@ fn set_of_nodes(names: &'static [&'static str]) -> Leaf<NodeSet> {
             }
             Opened::List(items) => {
                 let ranges: Vec<(u32, u32)> =
-                    items.iter().filter_map(|raw| at.some_nodes(*raw)).collect();
+                    items.iter().filter_map(|raw| at.node_range(*raw)).collect();
                 if let [(first, last)] = ranges[..]
                     && first < last
                 {
@@ -213,7 +223,7 @@ fn set_of_nodes(names: &'static [&'static str]) -> Leaf<NodeSet> {
                 Some(NodeSet::List(nodes.into_iter().collect()))
             }
             Opened::Number | Opened::Text(_) | Opened::Range => {
-                let (first, last) = at.some_nodes(raw)?;
+                let (first, last) = at.node_range(raw)?;
                 Some(match is_range(raw) {
                     true => NodeSet::Range(first, last),
                     false => NodeSet::One(first),
@@ -221,7 +231,7 @@ fn set_of_nodes(names: &'static [&'static str]) -> Leaf<NodeSet> {
             }
             other => {
                 let doc = &FORMS.join(" · ");
-                At { doc, ..at }.wrong_type(raw, "a set of nodes", other.describe());
+                At { doc, ..at }.wrong_type(raw, "a node set", other.describe());
                 None
             }
         }
@@ -244,10 +254,10 @@ impl<'r> At<'_, 'r> {
         if total > EXPANDED_NODES_MAX {
             let title =
                 format!("ranges inside lists expand to more than {EXPANDED_NODES_MAX} nodes");
-            let problem = Problem::error(Code::S004, raw.place, title);
+            let diagnostic = Diagnostic::error(Code::S004, raw.place, title);
             let help = "use one range per entry, such as `0..=999999`, which has no limit";
             self.f.cx.report(
-                problem
+                diagnostic
                     .label(format!("this list adds {count}"))
                     .help(help, Vec::new()),
             );
@@ -257,105 +267,112 @@ impl<'r> At<'_, 'r> {
         Some(())
     }
 
-    /// The number of one node that exists.
+    /// Parses the ID of an existing node.
     fn node(self, raw: Raw<'r>) -> Option<u32> {
         let node = self.whole(raw, &(0..=u64::from(u32::MAX)))?;
-        self.existing(raw, node)
+        self.check_exists(raw, node)
     }
 
-    fn existing(self, raw: Raw<'_>, node: u64) -> Option<u32> {
+    fn check_exists(self, raw: Raw<'_>, node: u64) -> Option<u32> {
         let nodes = self.f.cluster_size();
         if node < u64::from(nodes) {
             return u32::try_from(node).ok();
         }
-        let problem = Problem::error(Code::S120, raw.place, format!("node {node} does not exist"));
+        let diagnostic =
+            Diagnostic::error(Code::S120, raw.place, format!("node {node} does not exist"));
         let label = format!("nodes are numbered 0 to {}", nodes - 1);
-        let mut problem = problem.label(label);
-        if let Some((first, _)) = ends(raw).filter(|_| node == u64::from(nodes)) {
-            let meant = format!("{first}..={}", nodes - 1);
-            let help = "both ends belong to a range: write it like this";
-            problem = problem.help(help, vec![(raw.place.range(), meant)]);
+        let mut diagnostic = diagnostic.label(label);
+        if let Some((first, _)) = range_bounds(raw).filter(|_| node == u64::from(nodes)) {
+            let suggestion = format!("{first}..={}", nodes - 1);
+            let help = "ranges include their upper bound";
+            diagnostic = diagnostic.help(help, vec![(raw.place.range(), suggestion)]);
         }
-        self.f.cluster_problem(problem);
+        self.f.report_with_cluster_size(diagnostic);
         None
     }
 
-    /// One node, or those from a first to a last.
-    fn some_nodes(self, raw: Raw<'r>) -> Option<(u32, u32)> {
+    /// Parses a single node or a range of nodes. Returns the inclusive bounds.
+    fn node_range(self, raw: Raw<'r>) -> Option<(u32, u32)> {
         if !is_range(raw) {
             let node = self.node(raw)?;
             return Some((node, node));
         }
-        let Some((first, last)) = ends(raw).filter(|(first, last)| first <= last) else {
-            let title = "a range of nodes goes from a first to a last node";
-            let problem = Problem::error(Code::S105, raw.place, title).label("not like this");
-            let edits =
-                ends(raw).map(|(last, first)| (raw.place.range(), format!("{first}..={last}")));
+        let Some((first, last)) = range_bounds(raw).filter(|(first, last)| first <= last) else {
+            let title = "invalid node range";
+            let diagnostic = Diagnostic::error(Code::S105, raw.place, title)
+                .label("expected the lowest node, then the highest");
+            let edits = range_bounds(raw)
+                .map(|(last, first)| (raw.place.range(), format!("{first}..={last}")));
             let edits = edits.into_iter().collect();
             self.f
                 .cx
-                .report(problem.help("write it like `0..=3`", edits));
+                .report(diagnostic.help("write a range such as `0..=3`", edits));
             return None;
         };
-        let last = self.existing(raw, last)?;
+        let last = self.check_exists(raw, last)?;
         Some((u32::try_from(first).ok()?, last))
     }
 }
 
-fn ends(raw: Raw<'_>) -> Option<(u64, u64)> {
+fn range_bounds(raw: Raw<'_>) -> Option<(u64, u64)> {
     range(raw.text.trim_matches('"'))
 }
 
-/// Is it `0..=3`, or `0-3` in quotes or from the command line, where it would be less than nothing?
+/// Returns whether `raw` is a range: either `0..=3`, or `0-3` in a string or on the command line. The latter is not
+/// treated as a subtraction because the result would be negative.
 fn is_range(raw: Raw<'_>) -> bool {
-    matches!(raw.open(), Opened::Range) || ends(raw).is_some()
+    matches!(raw.open(), Opened::Range) || range_bounds(raw).is_some()
 }
 
 impl Fields<'_> {
-    /// Whether the nodes that a field counts are there. If not, that is reported.
+    /// Returns whether the cluster has at least the `count` nodes that the field `name` requires. Reports an error if
+    /// it does not.
     pub fn has_nodes(&self, name: &str, count: u64) -> bool {
         let nodes = self.cluster_size();
-        let is_there = count <= u64::from(nodes);
-        if !is_there {
-            let title = format!("`{name}` has {count} nodes, and there are {nodes}");
-            let problem = Problem::error(Code::S120, self.place_of(name), title);
-            self.cluster_problem(problem.label(format!("at most {nodes} together")));
+        let is_enough = count <= u64::from(nodes);
+        if !is_enough {
+            let title = format!("`{name}` requires {count} nodes, but the cluster has {nodes}");
+            let diagnostic = Diagnostic::error(Code::S120, self.place_of(name), title);
+            self.report_with_cluster_size(diagnostic.label(format!("at most {nodes} in total")));
         }
-        is_there
+        is_enough
     }
 
-    /// The same, if node 0 is none of them but has a role of its own, such as `the broker`.
-    pub fn has_nodes_beside(&self, role: &str, name: &str, count: u64) -> bool {
+    /// Checks the node count like [`Fields::has_nodes`], but excludes node 0, which has a dedicated `role` such as
+    /// `the broker`.
+    pub fn has_nodes_excluding(&self, role: &str, name: &str, count: u64) -> bool {
         let others = u64::from(self.cluster_size()).saturating_sub(1);
-        let is_there = count <= others;
-        if !is_there {
-            let title = format!("`{name}` has {count} nodes, and there are {others} beside {role}");
-            let problem = Problem::error(Code::S120, self.place_of(name), title);
-            self.cluster_problem(problem.label(format!("node 0 is {role}")));
+        let is_enough = count <= others;
+        if !is_enough {
+            let title = format!(
+                "`{name}` requires {count} nodes, but the cluster has only {others} in addition to {role}"
+            );
+            let diagnostic = Diagnostic::error(Code::S120, self.place_of(name), title);
+            self.report_with_cluster_size(diagnostic.label(format!("node 0 is {role}")));
         }
-        is_there
+        is_enough
     }
 
-    /// How many nodes there are; as many as there can be while that is unknown.
+    /// Returns the number of nodes, or `u32::MAX` if it is not known yet.
     pub(super) fn cluster_size(&self) -> u32 {
         let total = self.cx.total.borrow();
         total.as_ref().map_or(u32::MAX, |total| total.number)
     }
 
-    /// Reports a problem with the number of nodes, and says where that comes from.
-    pub(super) fn cluster_problem(&self, mut problem: Problem) {
+    /// Reports a diagnostic that depends on the cluster size, with labels that show where the size is defined.
+    pub(super) fn report_with_cluster_size(&self, mut diagnostic: Diagnostic) {
         if let Some(total) = &*self.cx.total.borrow() {
-            problem = problem.also(total.place, format!("{} nodes", total.number));
+            diagnostic = diagnostic.also(total.place, format!("{} nodes", total.number));
             let params = self.cx.params.borrow();
             let names = crate::reader::lexemes::names(&total.expression).into_iter();
             for param in names.filter_map(|name| params.get(name)) {
                 if let Some(value) = &param.value {
                     let (name, value) = (shown(&param.name), shown(&value.to_string()));
-                    problem = problem.also(param.place, format!("because {name} is {value}"));
+                    diagnostic = diagnostic.also(param.place, format!("because {name} is {value}"));
                 }
             }
         }
-        self.cx.report(problem);
+        self.cx.report(diagnostic);
     }
 }
 
@@ -365,44 +382,49 @@ fn read_constructor(f: &mut Fields<'_>) -> Option<NodeSet> {
         "All" => Some(NodeSet::All),
         "First" => {
             f.positional();
-            Some(NodeSet::First(f.field("count", whole(0..=all), "how many")))
+            Some(NodeSet::First(f.field(
+                "count",
+                whole(0..=all),
+                "Number of nodes",
+            )))
         }
         "Marked" => {
             f.positional();
-            let doc = "who has left this mark of the protocol last when the fault strikes";
+            let doc = "Name of a mark. Selects the node that most recently emitted it when the fault fires.";
             Some(NodeSet::Marked(f.field("name", text(), doc)))
         }
         _ => {
-            let count = f.optional("count", whole(0..=all), "how many");
-            let doc = "how many, as a share of all nodes";
+            let count = f.optional("count", whole(0..=all), "Number of nodes to sample");
+            let doc = "Fraction of all nodes to sample";
             let fraction = f.optional("fraction", probability(), doc);
             let except: BTreeSet<NodeId> = f
-                .field("except", list(node()), "never these")
+                .field("except", list(node()), "Nodes to exclude")
                 .into_iter()
                 .collect();
             let except: Vec<u32> = except.into_iter().map(|node| node.0).collect();
-            let free = all - u32::try_from(except.len()).unwrap_or(all);
+            let eligible = all - u32::try_from(except.len()).unwrap_or(all);
             match (count, fraction) {
-                (Some(count), None) if count > free => {
-                    let title = format!("{count} nodes are not to be had: {free} are left");
-                    let problem = Problem::error(Code::S120, f.place_of("count"), title);
-                    f.cluster_problem(problem.label("too many"));
+                (Some(count), None) if count > eligible => {
+                    let title =
+                        format!("cannot sample {count} nodes from {eligible} eligible nodes");
+                    let diagnostic = Diagnostic::error(Code::S120, f.place_of("count"), title);
+                    f.report_with_cluster_size(diagnostic.label("too many"));
                     None
                 }
                 (Some(count), None) => Some(NodeSet::Count { count, except }),
                 (None, Some(fraction)) => Some(NodeSet::Fraction { fraction, except }),
                 _ => {
-                    let place = if count.is_some() {
+                    let span = if count.is_some() {
                         f.place_of("fraction")
                     } else {
                         f.place_of("count")
                     };
-                    let problem = Problem::error(
+                    let diagnostic = Diagnostic::error(
                         Code::S103,
-                        place,
-                        "`Random` needs either `count` or `fraction`",
+                        span,
+                        "`Random` requires either `count` or `fraction`",
                     );
-                    f.report(problem.label("one of the two"));
+                    f.report(diagnostic.label("specify exactly one"));
                     None
                 }
             }
@@ -413,11 +435,11 @@ fn read_constructor(f: &mut Fields<'_>) -> Option<NodeSet> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::random::{Key, Purpose};
+    use sim_core::kernel::random::{DrawKey, Purpose};
 
     #[test]
-    fn samples_are_ascending_distinct_and_spare_the_exceptions() {
-        let key = Key::new(1, Purpose::Selection);
+    fn samples_are_sorted_distinct_and_skip_excluded_nodes() {
+        let key = DrawKey::new(1, Purpose::Selection);
         let mut hits = [0_u32; 10];
         for run in 0..3000 {
             let set = NodeSet::Count {
@@ -446,8 +468,8 @@ mod tests {
     }
 
     #[test]
-    fn a_share_is_rounded_to_the_nearest_number() {
-        let share = |text: &str, nodes| share(text.parse().unwrap(), nodes);
+    fn fraction_is_rounded_to_nearest_integer() {
+        let share = |text: &str, nodes| fraction_of(text.parse().unwrap(), nodes);
         assert_eq!(share("0.05", 10_000), 500);
         assert_eq!(share("0.5", 3), 2);
         assert_eq!(share("0.4999", 3), 1);
@@ -456,8 +478,8 @@ mod tests {
     }
 
     #[test]
-    fn everybody_can_be_drawn() {
-        let draws = Key::new(1, Purpose::Selection).at(0, 0);
+    fn sample_can_include_all_nodes() {
+        let draws = DrawKey::new(1, Purpose::Selection).at(0, 0);
         let set = NodeSet::Count {
             count: 10,
             except: vec![],
@@ -467,7 +489,7 @@ mod tests {
 
     #[test]
     fn size_matches_the_resolved_set() {
-        let draws = Key::new(0, Purpose::Selection).at(0, 0);
+        let draws = DrawKey::new(0, Purpose::Selection).at(0, 0);
         let (fraction, except) = (Probability::ratio(1, 2).unwrap(), vec![1, 2, 30]);
         for set in [
             NodeSet::One(3),

@@ -1,63 +1,65 @@
-//! Reading a whole file: syntax, overrides, one variant or all of them.
+//! Reads a scenario file: checks the syntax, applies overrides, and selects one variant or validates all of them.
 
 mod overrides;
 mod variants;
 
 use super::declare;
-use super::entry::Entry;
+use super::entry::RegistryEntry;
 use super::scenario::Scenario;
 use crate::reader::context::Context;
+use crate::reader::diagnostic::{Code, Diagnostic, Severity};
 use crate::reader::expr::Value;
 use crate::reader::fields::Fields;
-use crate::reader::place::{Place, SourceId, Sources};
-use crate::reader::problem::{Code, Problem, Severity};
 use crate::reader::raw::{Entry as Field, Opened, Origin, Raw};
-use crate::reader::resolved::Ron;
+use crate::reader::resolved::RonValue;
 use crate::reader::sets::{Node, Segment, Set};
+use crate::reader::source_span::{SourceId, SourceSpan, Sources};
 use crate::reader::syntax;
 use crate::reader::tokens::{Token, Tokens, trimmed};
 use crate::reader::vocabulary::FieldDoc;
 use crate::reader::words::shown;
 pub use overrides::Overrides;
-use overrides::{argument, axis, steps};
+use overrides::{argument, axis, path_segments};
 pub use variants::Variant;
-use variants::{no_variant, variant_sets, variants};
+use variants::{unknown_variant, variant_sets, variants};
 
-/// A file may begin with it.
+/// The optional struct name at the start of a scenario file.
 const NAME: &str = "Scenario";
 
-/// What came of a file.
+/// The result of reading a scenario file.
 #[derive(Debug)]
-pub struct Reading {
-    /// The scenario, if nothing is wrong with it.
+pub struct ReadResult {
+    /// The scenario, or `None` if there are errors.
     pub scenario: Option<Scenario>,
     /// The variants of the file.
     pub variants: Vec<Variant>,
-    /// Errors and warnings, in the order of their places.
-    pub problems: Vec<Problem>,
+    /// Errors and warnings, sorted by source location.
+    pub diagnostics: Vec<Diagnostic>,
 }
 
-/// Reads `file` under `overrides`: one scenario, or every mistake in it.
+/// Reads `file` with `overrides` applied. Returns the scenario if it is valid, and all diagnostics.
 #[must_use]
 pub fn read(
     sources: &Sources,
     file: SourceId,
     overrides: &Overrides,
-    registry: &[&dyn Entry],
-) -> Reading {
-    let chosen = overrides
+    registry: &[&dyn RegistryEntry],
+) -> ReadResult {
+    let selected = overrides
         .variant
         .map(|source| (sources.text(source), sources.whole(source)));
-    read_variant(sources, file, overrides, registry, chosen)
+    read_variant(sources, file, overrides, registry, selected)
 }
 
-/// Reads a scenario that was changed as a tree, as if it were the file `path`; none if it makes no sense. A tree is always written as
-/// legal RON, so its syntax is not checked.
+/// Reads a scenario from a modified RON tree as if it were the file at `path`. Returns `None` if the scenario is
+/// invalid.
+///
+/// A tree always serializes to valid RON, so the syntax is not checked.
 pub(crate) fn read_tree(
     sources: &Sources,
     path: &str,
-    tree: &Ron,
-    registry: &[&dyn Entry],
+    tree: &RonValue,
+    registry: &[&dyn RegistryEntry],
 ) -> Option<Scenario> {
     let mut sources = sources.clone();
     let file = sources.add(path, tree.without_defaults().line());
@@ -66,7 +68,8 @@ pub(crate) fn read_tree(
         place: sources.whole(file),
         origin: Origin::Written,
     };
-    // It has to fit into a file. Line breaks make no text eight times as long, so short ones need not be laid out.
+    // The scenario must fit the file size limit. Pretty-printing expands the text by less than a factor of eight, so
+    // short scenarios can skip this check.
     if raw.text.len() > syntax::BYTES_MAX / 8
         && tree.without_defaults().file().len() > syntax::BYTES_MAX
     {
@@ -74,47 +77,47 @@ pub(crate) fn read_tree(
     }
     let cx = Context::new(&sources, file, false);
     let scenario = read_scenario(&cx, raw, &[], &Overrides::default(), registry, None);
-    scenario.filter(|_| is_sound(&cx.problems.borrow()))
+    scenario.filter(|_| has_no_errors(&cx.problems.borrow()))
 }
 
-fn is_sound(problems: &[Problem]) -> bool {
-    problems
+fn has_no_errors(diagnostics: &[Diagnostic]) -> bool {
+    diagnostics
         .iter()
-        .all(|problem| problem.severity == Severity::Warning)
+        .all(|diagnostic| diagnostic.severity == Severity::Warning)
 }
 
-/// Everything that is wrong with `file` under `overrides`, and with each of its variants.
+/// Returns all diagnostics for `file` and for each of its variants, with `overrides` applied.
 #[must_use]
 pub fn validate(
     sources: &Sources,
     file: SourceId,
     overrides: &Overrides,
-    registry: &[&dyn Entry],
-) -> Vec<Problem> {
-    let Reading {
-        mut problems,
+    registry: &[&dyn RegistryEntry],
+) -> Vec<Diagnostic> {
+    let ReadResult {
+        mut diagnostics,
         variants,
         ..
     } = read_variant(sources, file, overrides, registry, None);
     for variant in &variants {
-        let chosen = Some((variant.name.as_str(), variant.place));
-        for problem in read_variant(sources, file, overrides, registry, chosen).problems {
-            let known = problems.iter().any(|other| {
+        let selected = Some((variant.name.as_str(), variant.span));
+        for diagnostic in read_variant(sources, file, overrides, registry, selected).diagnostics {
+            let is_duplicate = diagnostics.iter().any(|other| {
                 (other.code, other.place, &other.title)
-                    == (problem.code, problem.place, &problem.title)
+                    == (diagnostic.code, diagnostic.place, &diagnostic.title)
             });
-            if !known {
-                problems.push(problem.note(format!("in variant `{}`", shown(&variant.name))));
+            if !is_duplicate {
+                diagnostics.push(diagnostic.note(format!("in variant `{}`", shown(&variant.name))));
             }
         }
     }
-    problems.sort_by_key(|problem| problem.place);
-    problems
+    diagnostics.sort_by_key(|diagnostic| diagnostic.place);
+    diagnostics
 }
 
-/// Every field of a scenario, with those of each protocol and its operations.
+/// Returns the documentation of every scenario field, including the parameters and operations of each protocol.
 #[must_use]
-pub fn describe(registry: &[&dyn Entry]) -> Vec<FieldDoc> {
+pub fn describe(registry: &[&dyn RegistryEntry]) -> Vec<FieldDoc> {
     let mut sources = Sources::new();
     let source = sources.add("", "");
     let cx = Context::new(&sources, source, true);
@@ -125,24 +128,25 @@ pub fn describe(registry: &[&dyn Entry]) -> Vec<FieldDoc> {
         .unwrap_or_default()
 }
 
-/// Is the point of a sweep meant that `overrides` set, if those are meant of which `condition` is true?
+/// Evaluates a sweep's `where` condition at the point defined by `overrides`. Returns whether the sweep includes that
+/// point.
 ///
 /// # Errors
-/// What is wrong with the parameters of the point, or with the condition there.
-pub fn is_meant(
+/// Returns the diagnostics if the point's parameters are invalid or the condition cannot be evaluated.
+pub fn includes_point(
     sources: &Sources,
     file: SourceId,
     overrides: &Overrides,
     condition: &str,
-) -> Result<bool, Vec<Problem>> {
+) -> Result<bool, Vec<Diagnostic>> {
     let cx = Context::new(sources, file, false);
-    let raw = file_value(sources, file).map_err(|problem| vec![*problem])?;
+    let raw = file_value(sources, file).map_err(|diagnostic| vec![*diagnostic])?;
     let sets: Result<Vec<_>, _> = overrides
         .params
         .iter()
         .map(|id| argument(sources, *id, true))
         .collect();
-    let sets = sets.map_err(|problem| vec![*problem])?;
+    let sets = sets.map_err(|diagnostic| vec![*diagnostic])?;
     let mut node = Node::written(raw);
     for (path, value) in &sets {
         node.apply(Set { path, raw: *value });
@@ -153,10 +157,10 @@ pub fn is_meant(
         .find(|field| field.key == "sweep")
         .map_or(raw, |field| field.value);
     let value = cx.evaluate(written, condition);
-    let problems = cx.problems.into_inner();
+    let diagnostics = cx.problems.into_inner();
     match value {
-        Some(Value::Bool(value)) if problems.is_empty() => Ok(value),
-        _ => Err(problems),
+        Some(Value::Bool(value)) if diagnostics.is_empty() => Ok(value),
+        _ => Err(diagnostics),
     }
 }
 
@@ -164,34 +168,34 @@ fn read_variant(
     sources: &Sources,
     file: SourceId,
     overrides: &Overrides,
-    registry: &[&dyn Entry],
-    chosen: Option<(&str, Place)>,
-) -> Reading {
+    registry: &[&dyn RegistryEntry],
+    selected: Option<(&str, SourceSpan)>,
+) -> ReadResult {
     let cx = Context::new(sources, file, false);
     let (scenario, variants) = match file_value(sources, file) {
         Ok(raw) => {
             let fields = top_fields(raw);
             let variants = variants(&cx, &fields);
-            let scenario = read_scenario(&cx, raw, &variants, overrides, registry, chosen);
+            let scenario = read_scenario(&cx, raw, &variants, overrides, registry, selected);
             (
                 scenario,
                 variants.into_iter().map(|(variant, _)| variant).collect(),
             )
         }
-        Err(problem) => {
-            cx.report(*problem);
+        Err(diagnostic) => {
+            cx.report(*diagnostic);
             (None, Vec::new())
         }
     };
-    let problems = cx.problems.into_inner().into_iter();
-    let mut problems: Vec<Problem> = problems
-        .map(|problem| with_path(sources, overrides, problem))
+    let diagnostics = cx.problems.into_inner().into_iter();
+    let mut diagnostics: Vec<Diagnostic> = diagnostics
+        .map(|diagnostic| suggest_set_flag(sources, overrides, diagnostic))
         .collect();
-    problems.sort_by_key(|problem| problem.place);
-    Reading {
-        scenario: scenario.filter(|_| is_sound(&problems)),
+    diagnostics.sort_by_key(|diagnostic| diagnostic.place);
+    ReadResult {
+        scenario: scenario.filter(|_| has_no_errors(&diagnostics)),
         variants,
-        problems,
+        diagnostics,
     }
 }
 
@@ -200,15 +204,15 @@ fn read_scenario<'s>(
     raw: Raw<'s>,
     variants: &[(Variant, Vec<Field<'s>>)],
     overrides: &Overrides,
-    registry: &[&dyn Entry],
-    chosen: Option<(&str, Place)>,
+    registry: &[&dyn RegistryEntry],
+    selected: Option<(&str, SourceSpan)>,
 ) -> Option<Scenario> {
     let mut sets = Vec::new();
-    if let Some((name, place)) = chosen {
+    if let Some((name, span)) = selected {
         match variants.iter().find(|(variant, _)| variant.name == name) {
             Some((_, fields)) => sets.extend(variant_sets(fields)),
             None => {
-                cx.report(no_variant(variants, name, place));
+                cx.report(unknown_variant(variants, name, span));
                 return None;
             }
         }
@@ -223,29 +227,29 @@ fn read_scenario<'s>(
         .map(|id| argument(cx.sources, *id, false));
     let axes = overrides.axes.iter().map(|id| axis(cx.sources, *id));
     let without = overrides.without.iter().map(|id| {
-        let (text, place) = (cx.sources.text(*id), cx.sources.whole(*id));
+        let (text, span) = (cx.sources.text(*id), cx.sources.whole(*id));
         let origin = Origin::LeftOut;
-        let nothing = Raw {
+        let empty = Raw {
             text: "",
-            place,
+            place: span,
             origin,
         };
-        Ok((steps(*id, text), nothing))
+        Ok((path_segments(*id, text), empty))
     });
     for set in params.chain(others).chain(axes).chain(without) {
         match set {
             Ok(set) => sets.push(set),
-            Err(problem) => cx.report(*problem),
+            Err(diagnostic) => cx.report(*diagnostic),
         }
     }
     if overrides.no_expect_violation {
-        let (place, name) = (raw.opening(), "expect_violation".to_owned());
-        let nothing = Raw {
+        let (span, name) = (raw.opening(), "expect_violation".to_owned());
+        let empty = Raw {
             text: "[]",
-            place,
+            place: span,
             origin: Origin::BuiltIn,
         };
-        sets.push((vec![Segment { name, place }], nothing));
+        sets.push((vec![Segment { name, place: span }], empty));
     }
     let whole = |id: &SourceId| Raw {
         text: cx.sources.text(*id),
@@ -261,7 +265,7 @@ fn read_scenario<'s>(
     let mut fields = Fields::top(cx, node, raw.place, NAME);
     let read = declare::scenario(
         &mut fields,
-        chosen.map(|(name, _)| name),
+        selected.map(|(name, _)| name),
         &expects,
         registry,
     );
@@ -271,41 +275,47 @@ fn read_scenario<'s>(
     Some(scenario)
 }
 
-/// Tells who set a parameter that there is not how a field is set.
-fn with_path(sources: &Sources, overrides: &Overrides, problem: Problem) -> Problem {
-    let Place { source, end, .. } = problem.place;
+/// Adds a note about `--set` to the error for an unknown `-p` parameter, because the user may have meant a field.
+fn suggest_set_flag(
+    sources: &Sources,
+    overrides: &Overrides,
+    diagnostic: Diagnostic,
+) -> Diagnostic {
+    let SourceSpan { source, end, .. } = diagnostic.place;
     let text = sources.text(source);
     let value = text.get(end..).unwrap_or_default();
-    let is_name = problem.code == Code::S102 && value.starts_with('=');
+    let is_name = diagnostic.code == Code::S102 && value.starts_with('=');
     if !is_name || !overrides.params.contains(&source) {
-        return problem;
+        return diagnostic;
     }
-    let path = field_called(text.get(..end).unwrap_or_default().trim());
-    problem.note(match path {
-        Some(path) => format!("that is a field: `--set {path}{}`", shown(value)),
-        None => "a field is set with its path: `--set network.loss=0.2`".to_owned(),
+    let path = find_field_path(text.get(..end).unwrap_or_default().trim());
+    diagnostic.note(match path {
+        Some(path) => format!("this is a field; use `--set {path}{}`", shown(value)),
+        None => "to set a field, use its path: `--set network.loss=0.2`".to_owned(),
     })
 }
 
-/// The path of the first field of this name that is neither in a list nor an argument: `network.loss`.
-fn field_called(name: &str) -> Option<String> {
+/// Returns the path of the first field with this name, such as `network.loss`. Skips fields of list items and
+/// constructor arguments.
+fn find_field_path(name: &str) -> Option<String> {
     let docs = describe(&[]);
     let is_plain = |path: &str| {
-        let around = docs.iter().filter(|doc| {
+        let ancestors = docs.iter().filter(|doc| {
             let rest = path.strip_prefix(doc.path.as_str());
             rest.is_some_and(|rest| rest.starts_with('.'))
         });
         path.split('.')
             .all(|step| step.starts_with(char::is_lowercase))
-            && around.into_iter().all(|doc| doc.kind == "struct")
+            && ancestors.into_iter().all(|doc| doc.kind == "struct")
     };
     let mut paths = docs.iter().map(|doc| doc.path.as_str());
     let found = paths.find(|path| path.rsplit('.').next() == Some(name) && is_plain(path))?;
     Some(found.trim_start_matches("scenario.").to_owned())
 }
 
-/// The value of a file: without a mark or attributes in front, blanks and comments around.
-fn file_value(sources: &Sources, file: SourceId) -> Result<Raw<'_>, Box<Problem>> {
+/// Returns the top-level value of a file, without the byte order mark, leading attributes, and surrounding whitespace
+/// and comments.
+fn file_value(sources: &Sources, file: SourceId) -> Result<Raw<'_>, Box<Diagnostic>> {
     let text = sources.text(file);
     let start = if text.starts_with('\u{feff}') {
         '\u{feff}'.len_utf8()
@@ -313,7 +323,7 @@ fn file_value(sources: &Sources, file: SourceId) -> Result<Raw<'_>, Box<Problem>
         0
     };
     syntax::check(file, &text[start..], start)?;
-    // `#![type = ".."]` is for editors: it tells us nothing.
+    // Skip attributes such as `#![type = ".."]`, which only editors use.
     let mut start = start;
     let is_attribute = |rest: &str| {
         let first = Tokens::of(rest).next();
@@ -334,14 +344,14 @@ fn file_value(sources: &Sources, file: SourceId) -> Result<Raw<'_>, Box<Problem>
     Ok(rest(sources, file, start, Origin::Written))
 }
 
-/// What a source says from byte `start` on, without blanks and comments around.
+/// Returns the source text from byte `start` onward, without surrounding whitespace and comments.
 fn rest(sources: &Sources, source: SourceId, start: usize, origin: Origin) -> Raw<'_> {
     let text = sources.text(source);
     let range = trimmed(&text[start..]);
     let (start, end) = (start + range.start, start + range.end);
     Raw {
         text: &text[start..end],
-        place: Place { source, start, end },
+        place: SourceSpan { source, start, end },
         origin,
     }
 }

@@ -1,167 +1,180 @@
-//! The declaration of `network.recorded`: how a real network fared over time, as tools write it down.
+//! Parses `network.recorded`: the conditions of a real network over time, in the formats that measurement tools
+//! produce.
 //!
-//! A table with a head says capacity, delay and loss from each time on; columns with other names play no part, which is told. A
-//! packet-delivery trace, as link emulators take it, has a line with a millisecond for each packet of 1504 bytes that left.
+//! Two formats are supported:
+//! * A table with a header. Each row gives the bandwidth, delay and loss from its timestamp onward. Other columns are
+//!   ignored with a warning.
+//! * A packet delivery trace, as used by link emulators. Each line is the time in milliseconds at which one 1504-byte
+//!   packet was sent.
 
 use std::fmt;
 use std::sync::Arc;
 
-use super::columns::{About, CAPACITY, DELAY, LOSS, TIME, about, words};
+use super::columns::{CAPACITY, ColumnKind, DELAY, LOSS, TIME, column_kind, words};
 use crate::overlay::is_round_trip;
 use crate::reader::amount::{Amount, Dimension};
+use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::fields::Fields;
 use crate::reader::file::NamedFile;
-use crate::reader::problem::{Code, Problem};
 use crate::reader::rate::Rate;
 use crate::reader::words::{listed, shown};
 use sim_core::kernel::random::Probability;
-use sim_core::kernel::time::Span;
-use sim_core::sim::{Condition, Conditions, NoRecording};
+use sim_core::kernel::time::SimDuration;
+use sim_core::sim::{LinkSample, LinkTrace, LinkTraceError};
 
-/// A recording of a network, and the file that it is from.
+/// Recorded network conditions, and the file that they came from.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Recording {
-    /// As the scenario names it.
+pub struct NetworkRecording {
+    /// The path as written in the scenario.
     pub path: String,
-    /// What is in it.
-    pub conditions: Arc<Conditions>,
-    /// If it limits how much passes: what else it says.
-    unlimited: Option<Arc<Conditions>>,
+    /// The recorded conditions.
+    pub conditions: Arc<LinkTrace>,
+    /// The same conditions without the bandwidth limit, if the recording has a limit as well as delay or loss.
+    unlimited: Option<Arc<LinkTrace>>,
 }
 
-impl Recording {
-    /// Does it limit how much passes?
+impl NetworkRecording {
+    /// Returns whether the recording limits the bandwidth.
     #[must_use]
     pub fn is_limited(&self) -> bool {
         self.conditions.is_limited()
     }
 
-    /// The same delay and loss, without a limit to how much passes; none if nothing is left.
+    /// Returns a recording with the same delay and loss but no bandwidth limit. Returns `None` if the recording
+    /// contains only bandwidth data.
     #[must_use]
-    pub fn without_limit(&self) -> Option<Recording> {
-        let left = match self.is_limited() {
+    pub fn without_limit(&self) -> Option<NetworkRecording> {
+        let remaining = match self.is_limited() {
             true => self.unlimited.as_ref()?,
             false => &self.conditions,
         };
-        Some(Recording {
+        Some(NetworkRecording {
             path: self.path.clone(),
-            conditions: Arc::clone(left),
+            conditions: Arc::clone(remaining),
             unlimited: None,
         })
     }
 }
 
-/// A recording has thousands of lines, which say nothing to anybody who debugs.
-impl fmt::Debug for Recording {
+/// Prints only the path, because the thousands of data points are not useful for debugging.
+impl fmt::Debug for NetworkRecording {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Recording({:?})", self.path)
     }
 }
 
-/// The recording in the file that the field `recorded` names. None if a mistake is reported.
-pub(super) fn recording(f: &Fields<'_>, file: &NamedFile) -> Option<Recording> {
+/// Parses the file that the `recorded` field names. Returns `None` after reporting an error.
+pub(super) fn recording(f: &Fields<'_>, file: &NamedFile) -> Option<NetworkRecording> {
     let path = &file.name.written;
     match read(&file.text) {
         Ok(read) => {
-            if !read.others.is_empty() {
-                let others = listed(&read.others);
-                let title = format!("`{}`: nothing is read from {others}", shown(path));
-                let problem = Problem::warning(Code::W203, f.place_of("recorded"), title);
+            if !read.ignored_columns.is_empty() {
+                let others = listed(&read.ignored_columns);
+                let title = format!("`{}`: ignoring unrecognized columns: {others}", shown(path));
+                let diagnostic = Diagnostic::warning(Code::W203, f.place_of("recorded"), title);
                 let note =
-                    "a column is known by a word of its name: time, bandwidth, delay, rtt, loss";
-                f.report(problem.label("left out").note(note));
+                    "a column name must contain a word such as time, bandwidth, delay, rtt or loss";
+                f.report(diagnostic.label("ignored").note(note));
             }
-            Some(Recording {
+            Some(NetworkRecording {
                 path: path.clone(),
                 conditions: Arc::new(read.conditions),
                 unlimited: read.unlimited.map(Arc::new),
             })
         }
-        Err(Wrong { line, what }) => {
-            let title = format!("`{}`, line {line}: {what}", shown(path));
-            let problem = Problem::error(Code::S107, f.place_of("recorded"), title);
-            f.report(problem.label("no recording of a network"));
+        Err(LineError { line, message }) => {
+            let title = format!("`{}`, line {line}: {message}", shown(path));
+            let diagnostic = Diagnostic::error(Code::S107, f.place_of("recorded"), title);
+            f.report(diagnostic.label("invalid network recording"));
             None
         }
     }
 }
 
-/// What a file says.
+/// The parsed contents of a recording file.
 #[derive(Debug, PartialEq, Eq)]
-struct Read {
-    conditions: Conditions,
-    /// See [`Recording`].
-    unlimited: Option<Conditions>,
-    /// The names of columns that play no part.
-    others: Vec<String>,
+struct ParsedRecording {
+    conditions: LinkTrace,
+    /// See [`NetworkRecording`].
+    unlimited: Option<LinkTrace>,
+    /// The names of the ignored columns.
+    ignored_columns: Vec<String>,
 }
 
-/// What is wrong with a file, and where.
+/// An error in a recording file, with its line number.
 #[derive(Debug, PartialEq, Eq)]
-struct Wrong {
+struct LineError {
     line: usize,
-    what: String,
+    message: String,
 }
 
-fn wrong(line: usize, what: impl Into<String>) -> Wrong {
-    let what = what.into();
-    Wrong { line, what }
+fn line_error(line: usize, message: impl Into<String>) -> LineError {
+    let message = message.into();
+    LineError { line, message }
 }
 
-/// A line that says something, with its number.
+/// A line number and the text of a line that is neither blank nor a comment.
 type Line<'t> = (usize, &'t str);
 
-fn read(text: &str) -> Result<Read, Wrong> {
+fn read(text: &str) -> Result<ParsedRecording, LineError> {
     let text = text.trim_start_matches('\u{feff}');
     let lines = (1..).zip(text.lines().map(str::trim));
     let lines: Vec<Line<'_>> = lines
         .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
         .collect();
     match lines.first() {
-        None => Err(wrong(1, "there is nothing in it")),
+        None => Err(line_error(1, "the file is empty")),
         Some((_, first)) if first.parse::<f64>().is_ok() => packets(&lines),
         Some(_) => table(&lines),
     }
 }
 
-/// A packet-delivery trace.
-fn packets(lines: &[Line<'_>]) -> Result<Read, Wrong> {
+/// Parses a packet delivery trace.
+fn packets(lines: &[Line<'_>]) -> Result<ParsedRecording, LineError> {
     let time = |(line, text): &Line<'_>| {
-        let time = text.parse().map(Span::from_millis);
+        let time = text.parse().map(SimDuration::from_millis);
         time.map_err(|_| {
-            let what = format!("`{}` is no whole number of milliseconds", shown(text));
-            wrong(*line, what)
+            let message = format!("`{}` is not an integer number of milliseconds", shown(text));
+            line_error(*line, message)
         })
     };
-    let times: Vec<Span> = lines.iter().map(time).collect::<Result<_, _>>()?;
-    let conditions = Conditions::packets(&times).map_err(|why| said(why, lines))?;
-    Ok(Read {
+    let times: Vec<SimDuration> = lines.iter().map(time).collect::<Result<_, _>>()?;
+    let conditions =
+        LinkTrace::from_packet_times(&times).map_err(|error| locate_error(error, lines))?;
+    Ok(ParsedRecording {
         conditions,
         unlimited: None,
-        others: Vec::new(),
+        ignored_columns: Vec::new(),
     })
 }
 
 /// A column of the table.
 struct Column<'t> {
-    place: usize,
+    index: usize,
     name: &'t str,
-    about: About,
+    kind: ColumnKind,
     /// The factor for plain numbers, if the name or the kind of column implies one.
     unit: Option<f64>,
 }
 
 impl<'t> Column<'t> {
-    /// The column that is about this, if there is one.
-    fn find(head: &[&'t str], asked: &About, line: usize) -> Result<Option<Column<'t>>, Wrong> {
-        let columns = head.iter().enumerate();
-        let mut found = columns.filter_map(|(place, name)| {
-            let about = about(name).filter(|about| about.names == asked.names)?;
-            let unit = words(name).filter_map(about.unit).last().or(about.plain);
+    /// Finds the column of the given kind, if there is one. Fails if there are several.
+    fn find(
+        header: &[&'t str],
+        wanted: &ColumnKind,
+        line: usize,
+    ) -> Result<Option<Column<'t>>, LineError> {
+        let columns = header.iter().enumerate();
+        let mut found = columns.filter_map(|(index, name)| {
+            let kind = column_kind(name).filter(|kind| kind.names == wanted.names)?;
+            let unit = words(name)
+                .filter_map(kind.unit)
+                .last()
+                .or(kind.default_unit);
             Some(Column {
-                place,
+                index,
                 name,
-                about,
+                kind,
                 unit,
             })
         });
@@ -169,141 +182,145 @@ impl<'t> Column<'t> {
         match (&first, found.next()) {
             (Some(first), Some(second)) => {
                 let (first, second) = (shown(first.name), shown(second.name));
-                let what = format!("`{first}` and `{second}` say the same; leave out one of them");
-                Err(wrong(line, what))
+                let message = format!(
+                    "columns `{first}` and `{second}` measure the same quantity; remove one of them"
+                );
+                Err(line_error(line, message))
             }
             _ => Ok(first),
         }
     }
 
-    /// The number in a cell times its unit, which is in the name of the column.
-    fn number(&self, cell: &str, line: usize) -> Result<f64, Wrong> {
+    /// Parses a cell as a number and multiplies it by the unit in the column's name.
+    fn number(&self, cell: &str, line: usize) -> Result<f64, LineError> {
         let Some(unit) = self.unit else {
-            let example = self.about.example;
+            let example = self.kind.example;
             let name = shown(self.name);
-            let what = format!("the unit of `{name}` is not known; call it {example}, say");
-            return Err(wrong(line, what));
+            let message = format!("column `{name}` has no unit; use a name such as `{example}`");
+            return Err(line_error(line, message));
         };
         let number = cell.parse().ok().filter(|number: &f64| *number >= 0.0);
         let number = number
             .map(|number| number * unit)
             .filter(|number| number.is_finite());
-        number.ok_or_else(|| self.refuses(cell, line))
+        number.ok_or_else(|| self.invalid_cell(cell, line))
     }
 
-    fn refuses(&self, cell: &str, line: usize) -> Wrong {
-        let (cell, name, expected) = (shown(cell), shown(self.name), self.about.expected);
-        wrong(
+    fn invalid_cell(&self, cell: &str, line: usize) -> LineError {
+        let (cell, name, expected) = (shown(cell), shown(self.name), self.kind.expected);
+        line_error(
             line,
-            format!("`{cell}` is no `{name}`: expected {expected}"),
+            format!("invalid value `{cell}` in column `{name}`: expected {expected}"),
         )
     }
 
-    fn time(&self, cell: &str, line: usize) -> Result<Span, Wrong> {
+    fn time(&self, cell: &str, line: usize) -> Result<SimDuration, LineError> {
         if let Ok(span) = cell.parse() {
             return Ok(span);
         }
-        let time = whole(self.number(cell, line)?).map(Span::from_nanos);
-        time.ok_or_else(|| self.refuses(cell, line))
+        let time = round_to_u64(self.number(cell, line)?).map(SimDuration::from_nanos);
+        time.ok_or_else(|| self.invalid_cell(cell, line))
     }
 
-    /// Bits a second.
-    fn rate(&self, cell: &str, line: usize) -> Result<u64, Wrong> {
+    /// Parses a cell as a rate in bits per second.
+    fn rate(&self, cell: &str, line: usize) -> Result<u64, LineError> {
         if let Ok(rate) = cell.parse::<Rate>() {
             return Ok(rate.bits_per_second());
         }
-        let bits = whole(self.number(cell, line)?);
-        bits.ok_or_else(|| self.refuses(cell, line))
+        let bits = round_to_u64(self.number(cell, line)?);
+        bits.ok_or_else(|| self.invalid_cell(cell, line))
     }
 
-    fn share(&self, cell: &str, line: usize) -> Result<Probability, Wrong> {
+    fn probability(&self, cell: &str, line: usize) -> Result<Probability, LineError> {
         let share = match cell.strip_suffix('%') {
             Some(number) => number.trim().parse().ok().map(|number: f64| number / 100.0),
             None => Some(self.number(cell, line)?),
         };
-        let millionths = share.and_then(|share| whole(share * 1e6));
+        let millionths = share.and_then(|share| round_to_u64(share * 1e6));
         let share = millionths.and_then(|part| Probability::ratio(part, 1_000_000).ok());
-        share.ok_or_else(|| self.refuses(cell, line))
+        share.ok_or_else(|| self.invalid_cell(cell, line))
     }
 }
 
-/// Rounded; none if there is no such number.
-fn whole(value: f64) -> Option<u64> {
+/// Rounds to the nearest integer. Returns `None` if the value is out of range.
+fn round_to_u64(value: f64) -> Option<u64> {
     let dimension = Dimension::Rate;
     Amount { value, dimension }.whole()
 }
 
-fn table(lines: &[Line<'_>]) -> Result<Read, Wrong> {
-    let (head_line, head) = lines[0];
-    let separator = [';', '\t'].into_iter().find(|one| head.contains(*one));
+fn table(lines: &[Line<'_>]) -> Result<ParsedRecording, LineError> {
+    let (header_line, header) = lines[0];
+    let separator = [';', '\t'].into_iter().find(|one| header.contains(*one));
     let separator = separator.unwrap_or(',');
     let cells = |line: &'_ str| -> Vec<String> {
         let unquoted = |cell: &str| cell.trim().trim_matches('"').to_owned();
         line.split(separator).map(unquoted).collect()
     };
-    let head = cells(head);
-    let head: Vec<&str> = head.iter().map(String::as_str).collect();
-    let column = |about: About| Column::find(&head, &about, head_line);
+    let header = cells(header);
+    let header: Vec<&str> = header.iter().map(String::as_str).collect();
+    let column = |kind: ColumnKind| Column::find(&header, &kind, header_line);
     let (capacity, delay, loss) = (column(CAPACITY)?, column(DELAY)?, column(LOSS)?);
     let Some(time) = column(TIME)? else {
-        let what = "a table needs a column `time_s`, or a line is a number of milliseconds";
-        return Err(wrong(head_line, what));
+        let message =
+            "expected a header with a `time_s` column, or one timestamp in milliseconds per line";
+        return Err(line_error(header_line, message));
     };
     if capacity.is_none() && delay.is_none() && loss.is_none() {
-        let what = "no column says anything: `bandwidth_mbit`, `delay_ms`, `loss_percent`";
-        return Err(wrong(head_line, what));
+        let message = "expected at least one data column, such as `bandwidth_mbit`, `delay_ms` or `loss_percent`";
+        return Err(line_error(header_line, message));
     }
-    let mut all: Vec<Condition> = Vec::new();
+    let mut all: Vec<LinkSample> = Vec::new();
     let mut start = None;
     let round_trip = delay
         .as_ref()
         .is_some_and(|column| is_round_trip(column.name));
     for (line, text) in &lines[1..] {
         let (line, cells) = (*line, cells(text));
-        if cells.len() != head.len() {
-            let what = format!("{} of {} cells", cells.len(), head.len());
-            return Err(wrong(line, what));
+        if cells.len() != header.len() {
+            let message = format!("this row has {} of {} cells", cells.len(), header.len());
+            return Err(line_error(line, message));
         }
-        let at = time.time(&cells[time.place], line)?;
+        let at = time.time(&cells[time.index], line)?;
         let start = *start.get_or_insert(at);
         let Some(from) = at.as_nanos().checked_sub(start.as_nanos()) else {
-            return Err(wrong(line, "the times have to ascend"));
+            return Err(line_error(line, "timestamps must be in ascending order"));
         };
-        // Of a message and its answer each takes half.
-        let halved = |time: Span| match round_trip {
-            true => Span::from_nanos(time.as_nanos() / 2),
+        // The one-way delay is half the round-trip time.
+        let halved = |time: SimDuration| match round_trip {
+            true => SimDuration::from_nanos(time.as_nanos() / 2),
             false => time,
         };
-        let of = |column: &Option<Column<'_>>| column.as_ref().map(|it| cells[it.place].clone());
-        all.push(Condition {
-            from: Span::from_nanos(from),
+        let of = |column: &Option<Column<'_>>| column.as_ref().map(|it| cells[it.index].clone());
+        all.push(LinkSample {
+            from: SimDuration::from_nanos(from),
             bits_per_second: match (&capacity, of(&capacity)) {
                 (Some(column), Some(cell)) => Some(column.rate(&cell, line)?),
                 _ => None,
             },
             delay: match (&delay, of(&delay)) {
                 (Some(column), Some(cell)) => halved(column.time(&cell, line)?),
-                _ => Span::ZERO,
+                _ => SimDuration::ZERO,
             },
             loss: match (&loss, of(&loss)) {
-                (Some(column), Some(cell)) => column.share(&cell, line)?,
+                (Some(column), Some(cell)) => column.probability(&cell, line)?,
                 _ => Probability::NEVER,
             },
         });
     }
-    // The last line holds as long as the one before it.
+    // The last row lasts as long as the previous row.
     let end = match all.as_slice() {
         [.., before, last] => {
-            let long = last.from.as_nanos().saturating_sub(before.from.as_nanos());
-            last.from.saturating_add(Span::from_nanos(long))
+            let duration = last.from.as_nanos().saturating_sub(before.from.as_nanos());
+            last.from.saturating_add(SimDuration::from_nanos(duration))
         }
-        _ => Span::from_secs(1),
+        _ => SimDuration::from_secs(1),
     };
-    let measured =
-        |all: &[Condition]| Conditions::measured(all, end).map_err(|why| said(why, &lines[1..]));
+    let measured = |all: &[LinkSample]| {
+        LinkTrace::from_samples(all, end).map_err(|error| locate_error(error, &lines[1..]))
+    };
     let conditions = measured(&all)?;
-    let says_more = delay.is_some() || loss.is_some();
-    let unlimited = match conditions.is_limited() && says_more {
+    let has_delay_or_loss = delay.is_some() || loss.is_some();
+    let unlimited = match conditions.is_limited() && has_delay_or_loss {
         true => {
             for one in &mut all {
                 one.bits_per_second = None;
@@ -312,23 +329,28 @@ fn table(lines: &[Line<'_>]) -> Result<Read, Wrong> {
         }
         false => None,
     };
-    let others = head.iter().filter(|name| about(name).is_none());
-    Ok(Read {
+    let others = header.iter().filter(|name| column_kind(name).is_none());
+    Ok(ParsedRecording {
         conditions,
         unlimited,
-        others: others.map(|name| (*name).to_owned()).collect(),
+        ignored_columns: others.map(|name| (*name).to_owned()).collect(),
     })
 }
 
-/// Why these lines are no recording.
-fn said(why: NoRecording, lines: &[Line<'_>]) -> Wrong {
+/// Converts a validation error into a message with a line number.
+fn locate_error(error: LinkTraceError, lines: &[Line<'_>]) -> LineError {
     let last = lines.last().map_or(1, |(line, _)| *line);
-    let line = |place: usize| lines.get(place).map_or(last, |(line, _)| *line);
-    match why {
-        NoRecording::Empty => wrong(last, "it takes no time"),
-        NoRecording::Order(place) => wrong(line(place), "the times have to ascend"),
-        NoRecording::Closed => wrong(last, "nothing ever passes"),
-        NoRecording::Mixed(place) => wrong(line(place), "it says nothing of how much passes"),
+    let line = |index: usize| lines.get(index).map_or(last, |(line, _)| *line);
+    match error {
+        LinkTraceError::Empty => line_error(last, "the recording has zero duration"),
+        LinkTraceError::OutOfOrder(index) => {
+            line_error(line(index), "timestamps must be in ascending order")
+        }
+        LinkTraceError::ZeroCapacity => line_error(last, "the bandwidth is always zero"),
+        LinkTraceError::MixedCapacity(index) => line_error(
+            line(index),
+            "the bandwidth must be given in all rows or in none",
+        ),
     }
 }
 
@@ -336,15 +358,15 @@ fn said(why: NoRecording, lines: &[Line<'_>]) -> Wrong {
 mod tests {
     use super::*;
 
-    fn ms(ms: u64) -> Span {
-        Span::from_millis(ms)
+    fn ms(ms: u64) -> SimDuration {
+        SimDuration::from_millis(ms)
     }
 
     #[test]
-    fn a_table_says_what_its_columns_are_called() {
+    fn parses_table_by_column_names() {
         let text = "# on a train\nTimestamp (s);Download (Mbps);Ping (ms);loss;cell\n\
                     100;8;40;0.1;a\n100.5;0;90;2%;b\n";
-        let condition = |from, bits, delay, loss| Condition {
+        let condition = |from, bits, delay, loss| LinkSample {
             from: ms(from),
             bits_per_second: Some(bits),
             delay: ms(delay),
@@ -354,21 +376,21 @@ mod tests {
         let read = read(text).unwrap();
         assert_eq!(
             read.conditions,
-            Conditions::measured(&all, ms(1_000)).unwrap()
+            LinkTrace::from_samples(&all, ms(1_000)).unwrap()
         );
-        let free = all.map(|one| Condition {
+        let free = all.map(|one| LinkSample {
             bits_per_second: None,
             ..one
         });
-        let free = Conditions::measured(&free, ms(1_000)).unwrap();
+        let free = LinkTrace::from_samples(&free, ms(1_000)).unwrap();
         assert_eq!(read.unlimited, Some(free));
-        assert_eq!(read.others, ["cell"]);
+        assert_eq!(read.ignored_columns, ["cell"]);
     }
 
     #[test]
-    fn any_word_of_a_name_says_what_a_column_is() {
+    fn any_word_can_identify_column_kind() {
         let text = "time_s,rate_MBps,avg_rtt_ms,packet_loss_percent\n0,1,100,50\n";
-        let all = [Condition {
+        let all = [LinkSample {
             from: ms(0),
             bits_per_second: Some(8_000_000),
             delay: ms(50),
@@ -377,53 +399,62 @@ mod tests {
         let read = read(text).unwrap();
         assert_eq!(
             read.conditions,
-            Conditions::measured(&all, ms(1_000)).unwrap()
+            LinkTrace::from_samples(&all, ms(1_000)).unwrap()
         );
-        assert!(read.others.is_empty());
+        assert!(read.ignored_columns.is_empty());
     }
 
     #[test]
-    fn a_line_with_a_number_is_a_packet() {
-        let packets = Conditions::packets(&[ms(0), ms(3), ms(3)]).unwrap();
+    fn parses_packet_trace() {
+        let packets = LinkTrace::from_packet_times(&[ms(0), ms(3), ms(3)]).unwrap();
         assert_eq!(read("0\n3\n3\n").unwrap().conditions, packets);
     }
 
     #[test]
-    fn what_is_wrong_has_its_line() {
-        let wrong = |text: &str| {
-            let Wrong { line, what } = read(text).unwrap_err();
-            format!("{line}: {what}")
+    fn errors_include_line_numbers() {
+        let error_text = |text: &str| {
+            let LineError { line, message } = read(text).unwrap_err();
+            format!("{line}: {message}")
         };
-        for (text, said) in [
-            ("\n", "1: there is nothing in it"),
-            ("5\n\n4\n", "3: the times have to ascend"),
-            ("5\n5.5\n", "2: `5.5` is no whole number of milliseconds"),
-            ("0\n0", "2: it takes no time"),
+        for (text, expected) in [
+            ("\n", "1: the file is empty"),
+            ("5\n\n4\n", "3: timestamps must be in ascending order"),
+            (
+                "5\n5.5\n",
+                "2: `5.5` is not an integer number of milliseconds",
+            ),
+            ("0\n0", "2: the recording has zero duration"),
             (
                 "time,delay_ms\n1,2",
-                "2: the unit of `time` is not known; call it time_s, say",
+                "2: column `time` has no unit; use a name such as `time_s`",
             ),
             (
                 "time_s,rate_mbps,upload_mbps\n",
-                "1: `rate_mbps` and `upload_mbps` say the same; leave out one of them",
+                "1: columns `rate_mbps` and `upload_mbps` measure the same quantity; remove one of them",
             ),
             (
                 "time_s,speed\n1,2",
-                "1: no column says anything: `bandwidth_mbit`, `delay_ms`, `loss_percent`",
+                "1: expected at least one data column, such as `bandwidth_mbit`, `delay_ms` or `loss_percent`",
             ),
             (
                 "a,b\n1,2",
-                "1: a table needs a column `time_s`, or a line is a number of milliseconds",
+                "1: expected a header with a `time_s` column, or one timestamp in milliseconds per line",
             ),
             (
                 "time_s,loss\n1,2",
-                "2: `2` is no `loss`: expected a share of all",
+                "2: invalid value `2` in column `loss`: expected a fraction or percentage",
             ),
-            ("time_s,loss\n1,0\n2", "3: 1 of 2 cells"),
-            ("time_s,loss\n2,0\n1,0", "3: the times have to ascend"),
-            ("time_s,rate_mbps\n2,0\n3,0", "3: nothing ever passes"),
+            ("time_s,loss\n1,0\n2", "3: this row has 1 of 2 cells"),
+            (
+                "time_s,loss\n2,0\n1,0",
+                "3: timestamps must be in ascending order",
+            ),
+            (
+                "time_s,rate_mbps\n2,0\n3,0",
+                "3: the bandwidth is always zero",
+            ),
         ] {
-            assert_eq!(wrong(text), said, "{text}");
+            assert_eq!(error_text(text), expected, "{text}");
         }
     }
 
@@ -431,6 +462,6 @@ mod tests {
     fn a_long_column_name_is_not_parsed_once_per_row() {
         let rows: String = (0..50_000).map(|time| format!("{time},1\n")).collect();
         let text = format!("time_s,delay_{}_ms\n{rows}", "x".repeat(1 << 20));
-        assert_eq!(read(&text).unwrap().conditions.longest_delay(), ms(1));
+        assert_eq!(read(&text).unwrap().conditions.max_delay(), ms(1));
     }
 }

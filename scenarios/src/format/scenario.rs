@@ -1,102 +1,102 @@
-//! A scenario, read and checked: plain values, every default filled in.
+//! A parsed and validated scenario, with all defaults filled in.
 
-use super::entry::Configured;
-use super::expect::Expectation;
-use super::faults::Fault;
-use super::links::Links;
-use super::network::{Network, Routing, Timing};
+use super::entry::ConfiguredProtocol;
+use super::expect::Assertion;
+use super::faults::FaultSpec;
+use super::links::LinkSpec;
+use super::network::{NetworkSpec, Routing, Timing};
 use super::nodes::NodeSet;
 use super::sweep::Sweep;
 use crate::overlay::Shape;
 use crate::reader::file::FileName;
-use crate::reader::place::{Place, Sources};
-use crate::reader::resolved::Ron;
+use crate::reader::resolved::RonValue;
+use crate::reader::source_span::{SourceSpan, Sources};
 use crate::reader::variation::FreeSetting;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::random::Delay;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 use sim_core::sim::Ramp;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
-/// Everything that a run depends on.
+/// All inputs of a run.
 #[derive(Debug)]
 pub struct Scenario {
-    /// Its name; `name/variant` when a variant is chosen. Fit for a path.
+    /// The scenario name, or `name/variant` if a variant is selected. Safe to use as a relative path.
     pub name: String,
-    /// In one sentence; may be empty.
+    /// A one-sentence description. May be empty.
     pub about: String,
-    /// The seed of every draw.
+    /// The seed for all random draws.
     pub seed: u64,
-    /// Parameters in the order of the file, resolved, as text.
+    /// The parameter names and their resolved values as strings, in file order.
     pub params: Vec<(String, String)>,
-    /// How many nodes: 1 to 10,000,000.
+    /// The number of nodes, from 1 to 10,000,000.
     pub nodes: u32,
-    /// Who can talk to whom.
+    /// The kind of network topology and its parameters.
     pub topology: Shape,
-    /// The graph itself.
+    /// The graph generated from the topology.
     pub overlay: Overlay,
-    /// How long messages take on its edges because of their lengths.
-    pub lengths: BTreeMap<(NodeId, NodeId), Span>,
-    /// How a message finds its way in it.
+    /// The propagation delay of each edge, derived from its length.
+    pub edge_delays: BTreeMap<(NodeId, NodeId), SimDuration>,
+    /// The routing strategy on the topology.
     pub routing: Routing,
-    /// What the network does to a message.
-    pub network: Network,
-    /// What is known of how long things take.
+    /// The network model: latency, loss, duplication and bandwidth.
+    pub network: NetworkSpec,
+    /// The timing model.
     pub timing: Timing,
     /// The protocol with its parameters and the operations of the workload.
-    pub protocol: Box<dyn Configured>,
-    /// The protocol with all its parameters, as a file would say it.
+    pub protocol: Box<dyn ConfiguredProtocol>,
+    /// The protocol and all its parameters, in scenario syntax.
     pub protocol_text: String,
-    /// The same without what has its default: `EagerMulticast(relay: false)`.
+    /// The protocol and its non-default parameters, such as `EagerMulticast(relay: false)`.
     pub protocol_brief: String,
     /// The protocol settings that `check --vary-settings` may change.
     pub(crate) free_settings: Vec<FreeSetting>,
-    /// What lies between the protocol and the network.
-    pub links: Links,
-    /// What the clients ask for.
-    pub workload: Vec<Job>,
-    /// What goes wrong.
-    pub faults: Vec<Fault>,
-    /// What must hold.
-    pub expect: Vec<Expectation>,
-    /// Names of properties that this scenario is meant to break.
+    /// The link layer between the protocol and the network.
+    pub links: LinkSpec,
+    /// The client requests.
+    pub workload: Vec<WorkloadEntry>,
+    /// The faults to inject.
+    pub faults: Vec<FaultSpec>,
+    /// The assertions to check.
+    pub expect: Vec<Assertion>,
+    /// The names of the properties that this scenario is expected to violate.
     pub expect_violation: Vec<String>,
-    /// When the run ends.
-    pub stop: Stop,
-    /// How much is written down.
-    pub trace: Trace,
-    /// What is to be varied in a sweep. A single run is none: the resolved scenario says nothing of it.
+    /// The conditions that end the run.
+    pub stop: StopConditions,
+    /// The level of detail of the trace.
+    pub trace: TraceLevel,
+    /// The parameter sweep. Single runs ignore it, and it is not part of the resolved scenario.
     pub sweep: Sweep,
-    /// What is measured besides what expectations ask for.
+    /// Metrics to measure in addition to those that assertions use.
     pub measure: Vec<String>,
-    /// Where the fields are written that a report may have to point at.
-    pub places: Places,
+    /// The source locations of fields that a report may refer to.
+    pub spans: FieldSpans,
     /// The scenario with every default filled in.
-    pub(crate) tree: Ron,
+    pub(crate) tree: RonValue,
 }
 
-/// Where fields of a scenario are written; none that is not.
+/// The source locations of selected scenario fields. `None` means that the field was omitted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Places {
-    /// `protocol`, or what overrides it.
-    pub protocol: Option<Place>,
-    /// `network.loss`.
-    pub loss: Option<Place>,
-    /// `network.duplicate`.
-    pub duplicate: Option<Place>,
-    /// `network.corrupt`.
-    pub corrupt: Option<Place>,
+pub struct FieldSpans {
+    /// The location of `protocol` or of its override.
+    pub protocol: Option<SourceSpan>,
+    /// The location of `network.loss`.
+    pub loss: Option<SourceSpan>,
+    /// The location of `network.duplicate`.
+    pub duplicate: Option<SourceSpan>,
+    /// The location of `network.corrupt`.
+    pub corrupt: Option<SourceSpan>,
 }
 
-/// A file that a scenario takes along: its name below the folder of the scenario, and its content.
-pub type FileBeside = (String, Vec<u8>);
+/// A file that is bundled with a scenario: its path relative to the scenario's directory, and its content.
+pub type BundledFile = (String, Vec<u8>);
 
 impl Scenario {
-    /// What each process is, `broker`; empty if they are all the same.
+    /// Returns the role of each process, such as `broker`, or an empty list if all have the same role.
     #[must_use]
     pub fn roles(&self) -> Vec<String> {
         let role = |node| self.protocol.role(NodeId(node));
@@ -106,23 +106,26 @@ impl Scenario {
         (0..self.nodes).map(|node| role(node).to_owned()).collect()
     }
 
-    /// The resolved scenario as a file: reading it gives this scenario again, and this text.
+    /// Returns the resolved scenario as RON. Parsing the result yields the same scenario and the same resolved text.
     #[must_use]
     pub fn resolved(&self) -> String {
         self.tree.file()
     }
 
-    /// The same for a file in this folder, which is there: files that it names are found from there.
+    /// Returns the resolved scenario with file paths relative to the given directory, which must exist.
     #[must_use]
-    pub fn resolved_in(&self, folder: &Path) -> String {
-        self.tree.with_files(&|file| file.seen_from(folder)).file()
+    pub fn resolved_in(&self, directory: &Path) -> String {
+        self.tree
+            .with_files(&|file| file.seen_from(directory))
+            .file()
     }
 
-    /// The same for a folder that takes along what it names: the text, and the files with their names below that folder.
+    /// Returns the resolved scenario and the files that it references, for writing to a self-contained directory. The
+    /// file paths are relative to that directory.
     ///
     /// # Errors
-    /// If a file is no longer what it was when the scenario was read.
-    pub fn with_its_files(&self, sources: &Sources) -> io::Result<(String, Vec<FileBeside>)> {
+    /// Fails if a file has changed since the scenario was read.
+    pub fn resolved_with_files(&self, sources: &Sources) -> io::Result<(String, Vec<BundledFile>)> {
         let files = RefCell::new(BTreeMap::new());
         let name = |file: &FileName| {
             let name = format!("files/{}", file.own_name());
@@ -137,25 +140,28 @@ impl Scenario {
         Ok((text, files.collect::<io::Result<_>>()?))
     }
 
-    /// All that a run depends on: the resolved scenario, with the content of files in place of their names.
+    /// Returns a string that covers all inputs of a run: the resolved scenario, with file names replaced by file
+    /// contents.
     #[must_use]
     pub fn identity(&self) -> String {
         self.tree.with_files(&FileName::content).file()
     }
 
-    /// Gives it another seed, as if the file said so. What else depends on the seed is a drawn graph: then nothing happens, and the
-    /// file has to be read again.
-    #[must_use = "a scenario with a drawn graph keeps its seed"]
+    /// Sets the seed as if it had been given in the file.
+    ///
+    /// Returns false and changes nothing if the topology is random. The graph then depends on the seed, so the caller
+    /// must read the file again.
+    #[must_use = "a scenario with a random topology cannot be reseeded"]
     pub fn reseed(&mut self, seed: u64) -> bool {
-        let can = !self.topology.is_random();
-        if can {
+        let can_reseed = !self.topology.is_random();
+        if can_reseed {
             self.seed = seed;
-            self.tree.set("seed", Ron::Leaf(seed.to_string()));
+            self.tree.set("seed", RonValue::Leaf(seed.to_string()));
         }
-        can
+        can_reseed
     }
 
-    /// The name of the scenario itself, and that of the variant if one is chosen.
+    /// Returns the base name of the scenario and the name of the selected variant, if any.
     #[must_use]
     pub fn name_and_variant(&self) -> (&str, Option<&str>) {
         match self.name.split_once('/') {
@@ -164,98 +170,98 @@ impl Scenario {
         }
     }
 
-    /// Does somebody ask for this metric: an expectation, or the list of what is measured besides?
+    /// Returns whether an enabled assertion or the `measure` list uses this metric.
     #[must_use]
-    pub fn asks_for(&self, name: &str) -> bool {
-        let says = |expectation: &Expectation| expectation.sentence.metric() == Some(name);
+    pub fn uses_metric(&self, name: &str) -> bool {
+        let uses = |assertion: &Assertion| assertion.kind.metric() == Some(name);
         self.measure.iter().any(|measure| measure == name)
             || self
                 .expect
                 .iter()
-                .any(|expectation| says(expectation) && expectation.is_asked())
+                .any(|assertion| uses(assertion) && assertion.is_enabled())
     }
 }
 
-/// One line of the workload.
+/// One entry of the workload.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Job {
-    /// When.
-    pub schedule: Schedule,
-    /// Each repetition asks for something of its own.
+pub struct WorkloadEntry {
+    /// The times at which the operation is requested.
+    pub schedule: RequestSchedule,
+    /// Whether repetitions are numbered, which makes each request unique.
     pub numbered: bool,
-    /// At which nodes.
+    /// The nodes that receive the request.
     pub node: NodeSet,
-    /// The job with every default filled in, on one line.
+    /// The entry as one line of RON, with all defaults filled in.
     pub text: String,
-    /// Which operation, as an index into those that the protocol has read.
+    /// The index of the operation in the protocol's list of parsed operations.
     pub operation: usize,
-    /// Where it is written.
-    pub place: Place,
+    /// The source location of the entry.
+    pub span: SourceSpan,
 }
 
-/// When a job asks for its operation.
+/// The times at which a workload entry issues requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Schedule {
-    /// Once.
+pub enum RequestSchedule {
+    /// A single request.
     Once {
-        /// Time since the start.
-        at: Span,
+        /// The time since the start of the run.
+        at: SimDuration,
     },
-    /// Again and again. One of `until` and `count` is there.
+    /// Repeated requests. At least one of `until` and `count` is set.
     Repeated {
         /// The time between two requests.
-        every: Interval,
-        /// How they become more or less frequent.
+        every: RequestInterval,
+        /// An optional linear change of the request rate.
         ramp: Option<Ramp>,
-        /// The first time; the first gap that is drawn begins here.
-        from: Span,
-        /// No more from here on.
-        until: Option<Span>,
-        /// At most so many at each node.
+        /// The time of the first request or, with random intervals, the start of the first interval.
+        from: SimDuration,
+        /// The time at which requests stop.
+        until: Option<SimDuration>,
+        /// The maximum number of requests per node.
         count: Option<u64>,
     },
 }
 
 /// The time between two requests at one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Interval {
-    /// Always this, which is above zero.
-    Period(Span),
-    /// Drawn from a law, for each node by itself. Not all draws are zero.
-    Drawn(Delay),
+pub enum RequestInterval {
+    /// A fixed, positive period.
+    Period(SimDuration),
+    /// A random interval, sampled independently for each node. The distribution is not constantly zero.
+    Random(Delay),
 }
 
-/// When the run ends: whatever comes first.
+/// The conditions that end a run. The run ends as soon as one of them is met.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Stop {
-    /// At this time.
-    pub at: Span,
-    /// Earlier, on a condition.
+pub struct StopConditions {
+    /// The limit on simulated time.
+    pub at: SimDuration,
+    /// The condition for stopping early.
     pub when: StopWhen,
-    /// After so many events.
+    /// The maximum number of events.
     pub events: u64,
-    /// At so many bytes of memory.
+    /// The memory limit in bytes.
     pub memory: u64,
 }
 
-/// What ends a run before its time.
+/// A condition that ends a run before its time limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StopWhen {
-    /// Nothing is in flight, armed or planned.
+    /// Stop when no message is in flight, no timer is armed and no event is scheduled.
     Quiescent,
-    /// Nothing.
+    /// Never stop early.
     Never,
 }
 
-/// How much of a run is written down.
+/// The level of detail of a trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Trace {
-    /// Nothing.
+pub enum TraceLevel {
+    /// Records nothing.
     Off,
-    /// Counts.
+    /// Records only counts.
     Summary,
-    /// Every message.
+    /// Records every message.
     Messages,
-    /// Timers and writes to stable storage too.
+    /// Also records timers and writes to stable storage.
     Full,
 }

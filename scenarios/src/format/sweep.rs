@@ -1,97 +1,97 @@
-//! A sweep, as a scenario says it: which parameters take which values, how often each point is run, what is expected of all.
+//! A parameter sweep, as specified in a scenario: its axes, the seeds for each point, and its assertions.
 
-use super::sweep_expect::SweepExpectation;
+use super::sweep_assertions::SweepAssertion;
 use crate::reader::expr::Value;
-use crate::reader::place::Place;
-use crate::reader::resolved::Ron;
+use crate::reader::resolved::RonValue;
+use crate::reader::source_span::SourceSpan;
 
-/// What `sweep` says. Without it: one point, run once.
+/// The contents of the `sweep` field. The default is a single point with a single run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sweep {
-    /// What varies, in the order of the file; the last varies fastest.
-    pub axes: Vec<Axis>,
-    /// Names of axes that go together, value by value, at the place of the first of them.
+    /// The axes in file order. The last axis varies fastest.
+    pub axes: Vec<SweepAxis>,
+    /// The names of axes that vary in lockstep. The combined axis takes the position of the first one.
     pub zip: Vec<String>,
-    /// Which points are meant, as an expression.
+    /// A Boolean expression that selects the points to run.
     pub condition: Option<String>,
-    /// The runs of a point.
-    pub seeds: Seeds,
-    /// What must hold of all runs together.
-    pub expect: Vec<SweepExpectation>,
-    /// Metrics of one run that are measured besides those that sentences name.
+    /// The seeds to run at each point.
+    pub seeds: SweepSeeds,
+    /// The assertions over the aggregated runs.
+    pub expect: Vec<SweepAssertion>,
+    /// Per-run metrics to measure in addition to those that assertions use.
     pub measure: Vec<String>,
-    /// What the literature says, shown beside what is measured.
+    /// Predictions from the literature, shown next to the measurements.
     pub theory: Vec<Prediction>,
-    /// Where it says so: `Demers et al. 1987, table 1`. Empty if nothing is said.
+    /// The citation for the predictions, such as `Demers et al. 1987, table 1`. May be empty.
     pub source: String,
 }
 
-/// What the literature says of one metric.
+/// A prediction from the literature for one metric.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Prediction {
-    /// The metric of one run.
+    /// The name of a per-run metric.
     pub metric: String,
-    /// Its values.
-    pub figures: PredictedValues,
+    /// The predicted values.
+    pub values: PredictedValues,
 }
 
-/// Values that the literature gives.
+/// Predicted values, given as a formula or as a table.
 #[derive(Clone, Debug, PartialEq)]
 pub enum PredictedValues {
     /// An expression over the parameters of a point.
     Formula(String),
-    /// One for each of these values of the parameter, which is that of the first axis.
+    /// The name of the first axis, and pairs of an axis value and the predicted value.
     Table(String, Vec<(f64, f64)>),
 }
 
-/// A parameter, or a field of the scenario, and the values that it takes.
+/// A parameter or scenario field to vary, and its values.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Axis {
-    /// The parameter, or the path of the field: `network.loss`.
+pub struct SweepAxis {
+    /// The parameter name or field path, such as `network.loss`.
     pub name: String,
-    /// It is a field.
+    /// Whether `name` is a field path rather than a parameter.
     pub is_field: bool,
-    /// At least one, each once.
+    /// The values. The list is not empty and has no duplicates.
     pub values: Vec<Value>,
-    /// Where it is written.
-    pub place: Place,
+    /// The source location of the axis.
+    pub span: SourceSpan,
 }
 
-impl Axis {
-    /// What sets it to a value, as `-p` does, or `--set`.
+impl SweepAxis {
+    /// Returns the `-p` or `--set` argument that sets this axis to `value`.
     #[must_use]
-    pub fn set(&self, value: &Value) -> String {
+    pub fn assignment(&self, value: &Value) -> String {
         match value {
             Value::Text(text) if !self.is_field => {
-                format!("{}={}", self.name, Ron::text(text).line())
+                format!("{}={}", self.name, RonValue::text(text).line())
             }
             other => format!("{}={other}", self.name),
         }
     }
 }
 
-/// The seeds of the runs of a point.
+/// The seeds for the runs at each point.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Seeds {
-    /// So many runs, whose seeds follow from the seed of the scenario and the values of the point.
+pub enum SweepSeeds {
+    /// The number of runs. Their seeds are derived from the scenario's seed and the values of the point.
     Derived(u32),
-    /// These, at every point.
-    Given(Vec<u64>),
+    /// An explicit list of seeds, used at every point.
+    Explicit(Vec<u64>),
 }
 
-impl Default for Seeds {
-    fn default() -> Seeds {
-        Seeds::Derived(1)
+impl Default for SweepSeeds {
+    fn default() -> SweepSeeds {
+        SweepSeeds::Derived(1)
     }
 }
 
-impl Seeds {
-    /// How many runs a point has.
+impl SweepSeeds {
+    /// Returns the number of runs per point.
     #[must_use]
     pub fn count(&self) -> u32 {
         match self {
-            Seeds::Derived(count) => *count,
-            Seeds::Given(seeds) => u32::try_from(seeds.len()).unwrap_or(u32::MAX),
+            SweepSeeds::Derived(count) => *count,
+            SweepSeeds::Explicit(seeds) => u32::try_from(seeds.len()).unwrap_or(u32::MAX),
         }
     }
 }

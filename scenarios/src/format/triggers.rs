@@ -1,77 +1,77 @@
-//! When a fault strikes, and for how long, as a scenario says it.
+//! Fault triggers, as specified in a scenario.
 
 use crate::reader::words::shown;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 use std::fmt;
 
-/// When a fault strikes.
+/// The condition that activates a fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Trigger {
-    /// At this time.
-    At(Span),
-    /// At a time drawn for each node (for a partition once), from the first to the second.
-    Between(Span, Span),
-    /// On an event: of each of its nodes for itself, or of any node if it is a partition.
+pub enum TriggerSpec {
+    /// A fixed time.
+    At(SimDuration),
+    /// A random time in this range. It is sampled for each target node, or once for a partition.
+    Between(SimDuration, SimDuration),
+    /// An event. Each target node reacts to its own events, and a partition reacts to an event on any node.
     When(TriggerEvent),
 }
 
-/// An event that a fault waits for. At the 0-th of what can be counted from zero it strikes at once.
+/// An event that triggers a fault. If the count is zero, the fault fires immediately.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TriggerEvent {
-    /// Once the node has sent so many copies to others.
+    /// The node has sent this number of messages to other nodes.
     AfterSends(u64),
-    /// Once it has received so many copies from others.
+    /// The node has received this number of messages from other nodes.
     AfterReceipts(u64),
-    /// Once it has received so many messages of one kind.
+    /// The node has received `count` messages of one kind.
     AfterRecv {
-        /// The name of the kind.
+        /// The message kind.
         kind: String,
-        /// From 1.
+        /// The number of messages. At least 1.
         count: u64,
     },
-    /// Once it has written to its disk so many times.
+    /// The node has performed this number of disk writes.
     AfterWrites(u64),
-    /// Once so many of its effects have been carried out.
+    /// The engine has executed this number of the node's effects.
     AfterEffects(u64),
-    /// Once it has left a mark so many times.
+    /// The node has emitted a mark `count` times.
     Mark {
-        /// One of the marks of the protocol.
+        /// The name of one of the protocol's marks.
         name: String,
-        /// From 1.
+        /// The number of occurrences. At least 1.
         count: u64,
     },
 }
 
-/// In words: `at 5ms`, `after 2 sends`.
-impl fmt::Display for Trigger {
+/// Describes the trigger in words, such as `at 5ms` or `after 2 sends`.
+impl fmt::Display for TriggerSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut after = |count: u64, what: &str| {
+        let mut after = |count: u64, noun: &str| {
             let plural = if count == 1 { "" } else { "s" };
-            write!(f, "after {count} {what}{plural}")
+            write!(f, "after {count} {noun}{plural}")
         };
         match self {
-            Trigger::At(at) => write!(f, "at {at}"),
-            Trigger::Between(first, last) => write!(f, "between {first} and {last}"),
-            Trigger::When(TriggerEvent::AfterSends(copies)) => after(*copies, "send"),
-            Trigger::When(TriggerEvent::AfterReceipts(copies)) => after(*copies, "receipt"),
-            Trigger::When(TriggerEvent::AfterWrites(writes)) => after(*writes, "write"),
-            Trigger::When(TriggerEvent::AfterEffects(effects)) => after(*effects, "effect"),
-            Trigger::When(TriggerEvent::AfterRecv { kind, count }) => {
-                let what = format!("receipt of {}", shown(kind));
+            TriggerSpec::At(at) => write!(f, "at {at}"),
+            TriggerSpec::Between(first, last) => write!(f, "between {first} and {last}"),
+            TriggerSpec::When(TriggerEvent::AfterSends(copies)) => after(*copies, "send"),
+            TriggerSpec::When(TriggerEvent::AfterReceipts(copies)) => after(*copies, "receipt"),
+            TriggerSpec::When(TriggerEvent::AfterWrites(writes)) => after(*writes, "write"),
+            TriggerSpec::When(TriggerEvent::AfterEffects(effects)) => after(*effects, "effect"),
+            TriggerSpec::When(TriggerEvent::AfterRecv { kind, count }) => {
+                let noun = format!("receipt of {}", shown(kind));
                 if *count == 1 {
-                    write!(f, "after a {what}")
+                    write!(f, "after a {noun}")
                 } else {
                     write!(
                         f,
                         "after {count} {}",
-                        what.replacen("receipt", "receipts", 1)
+                        noun.replacen("receipt", "receipts", 1)
                     )
                 }
             }
-            Trigger::When(TriggerEvent::Mark { name, count: 1 }) => {
+            TriggerSpec::When(TriggerEvent::Mark { name, count: 1 }) => {
                 write!(f, "after the mark {}", shown(name))
             }
-            Trigger::When(TriggerEvent::Mark { name, count }) => {
+            TriggerSpec::When(TriggerEvent::Mark { name, count }) => {
                 write!(f, "after {count} marks {}", shown(name))
             }
         }

@@ -1,15 +1,17 @@
-//! The events of a log as JSON values: of JSON itself, one a line or in a list, and of EDN, the notation of Clojure, in which Jepsen
-//! writes `{:process 0, :type :invoke, :f :read, :value nil}`. It also logs its events, a line each.
+//! Parses the events of a history into JSON values. Supports three formats:
+//! * JSON, with one event per line or in an array.
+//! * EDN, the Clojure notation that Jepsen writes: `{:process 0, :type :invoke, :f :read, :value nil}`.
+//! * Jepsen log output, with one event per line.
 
 use std::iter::Peekable;
 use std::str::CharIndices;
 
 use serde_json::{Deserializer, Map, Value, json};
 
-use super::Unread;
+use super::HistoryError;
 
-/// The events with their lines.
-pub(super) fn events(text: &str) -> Result<Vec<(usize, Value)>, Unread> {
+/// Parses all events and returns them with their line numbers.
+pub(super) fn events(text: &str) -> Result<Vec<(usize, Value)>, HistoryError> {
     let text = text.trim_start_matches('\u{feff}');
     let mut reader = Reader {
         text,
@@ -20,12 +22,12 @@ pub(super) fn events(text: &str) -> Result<Vec<(usize, Value)>, Unread> {
     // The line on which the enclosing list of events begins.
     let mut list = None;
     let has_edn_keys = text.contains(":process");
-    while reader.skip() {
+    while reader.skip_whitespace() {
         let line = reader.line;
-        let begin = reader.place();
+        let begin = reader.offset();
         let rest = &text[begin..];
         if rest.starts_with(char::is_alphanumeric) {
-            all.extend(reader.logged()?.map(|event| (line, event)));
+            all.extend(reader.log_line()?.map(|event| (line, event)));
         } else if list.is_none() && rest.starts_with(['[', '(']) {
             // The events of a list are read one by one, so that each has its own line number.
             list = Some(line);
@@ -34,7 +36,7 @@ pub(super) fn events(text: &str) -> Result<Vec<(usize, Value)>, Unread> {
             list = None;
             reader.next();
         } else {
-            // JSON has its keys in quotes.
+            // JSON keys are quoted, unlike EDN keywords.
             let is_json = !has_edn_keys
                 && rest
                     .strip_prefix('{')
@@ -49,21 +51,21 @@ pub(super) fn events(text: &str) -> Result<Vec<(usize, Value)>, Unread> {
     }
     if let Some(line) = list {
         reader.line = line;
-        return reader.wrong("this bracket is never closed");
+        return reader.error("this bracket is never closed");
     }
     Ok(all)
 }
 
 /// Parses a single EDN value.
-pub(super) fn value(text: &str) -> Result<Value, Unread> {
+pub(super) fn value(text: &str) -> Result<Value, HistoryError> {
     let mut reader = Reader {
         text,
         chars: text.char_indices().peekable(),
         line: 1,
     };
     let value = reader.value(0)?;
-    if reader.skip() {
-        return reader.wrong("expected a single value");
+    if reader.skip_whitespace() {
+        return reader.error("expected a single value");
     }
     Ok(value)
 }
@@ -74,7 +76,7 @@ struct Reader<'t> {
     line: usize,
 }
 
-/// Lists are not nested deeper in any log.
+/// Maximum nesting depth of a value. Real histories stay within it.
 const DEPTH_MAX: u32 = 32;
 
 /// Maximum ratio of a map key's length as JSON to the length of the map in the input. A key that is itself a map is stored as a
@@ -82,18 +84,18 @@ const DEPTH_MAX: u32 = 32;
 const KEY_GROWTH_MAX: usize = 16;
 
 impl Reader<'_> {
-    fn wrong<T>(&self, problem: &str) -> Result<T, Unread> {
-        Err(Unread {
+    fn error<T>(&self, problem: &str) -> Result<T, HistoryError> {
+        Err(HistoryError {
             line: self.line,
             problem: problem.to_owned(),
         })
     }
 
-    /// Where the next character is.
-    fn place(&mut self) -> usize {
+    /// Returns the byte offset of the next character.
+    fn offset(&mut self) -> usize {
         self.chars
             .peek()
-            .map_or(self.text.len(), |(place, _)| *place)
+            .map_or(self.text.len(), |(offset, _)| *offset)
     }
 
     fn next(&mut self) -> Option<char> {
@@ -102,8 +104,8 @@ impl Reader<'_> {
         Some(c)
     }
 
-    /// Passes over blanks, commas and comments. False at the end.
-    fn skip(&mut self) -> bool {
+    /// Skips whitespace, commas and comments. Returns false at the end of the input.
+    fn skip_whitespace(&mut self) -> bool {
         while let Some((_, c)) = self.chars.peek().copied() {
             if c == ';' {
                 while self.next().is_some_and(|c| c != '\n') {}
@@ -116,10 +118,13 @@ impl Reader<'_> {
         false
     }
 
-    /// A line of a log, as `INFO  jepsen.util - 0 :invoke :read nil`. None if it tells of something else.
-    fn logged(&mut self) -> Result<Option<Value>, Unread> {
-        let line = self.text[self.place()..].lines().next().unwrap_or_default();
-        let end = self.place() + line.len();
+    /// Parses a log line such as `INFO  jepsen.util - 0 :invoke :read nil`. Returns `None` if the line is not an event.
+    fn log_line(&mut self) -> Result<Option<Value>, HistoryError> {
+        let line = self.text[self.offset()..]
+            .lines()
+            .next()
+            .unwrap_or_default();
+        let end = self.offset() + line.len();
         let kind = [":invoke", ":ok", ":fail", ":info"]
             .iter()
             .filter_map(|kind| line.find(kind))
@@ -128,62 +133,62 @@ impl Reader<'_> {
         if let Some(kind) = kind {
             let process = line[..kind].split_whitespace().next_back();
             let process = process.map(|name| name.trim_start_matches(':'));
-            self.pass_to(end - line.len() + kind);
+            self.advance_to(end - line.len() + kind);
             event = Some(json!({
                 "process": process, "type": self.value(0)?, "f": self.value(0)?, "value": self.value(0)?
             }));
-            if self.place() > end {
-                return self.wrong(
+            if self.offset() > end {
+                return self.error(
                     "the previous line is incomplete; expected a process, type, function and value",
                 );
             }
         }
-        self.pass_to(end);
+        self.advance_to(end);
         Ok(event)
     }
 
-    fn pass_to(&mut self, end: usize) {
-        while self.place() < end {
+    fn advance_to(&mut self, end: usize) {
+        while self.offset() < end {
             self.next();
         }
     }
 
-    fn json(&mut self) -> Result<Value, Unread> {
-        let begin = self.place();
+    fn json(&mut self) -> Result<Value, HistoryError> {
+        let begin = self.offset();
         let mut values = Deserializer::from_str(&self.text[begin..]).into_iter::<Value>();
         let value = match values.next() {
             Some(Ok(value)) => value,
-            Some(Err(error)) => return self.wrong(&format!("no JSON: {error}")),
-            None => return self.wrong("nothing here"),
+            Some(Err(error)) => return self.error(&format!("invalid JSON: {error}")),
+            None => return self.error("expected a JSON value"),
         };
         let end = begin + values.byte_offset();
-        self.pass_to(end);
+        self.advance_to(end);
         Ok(value)
     }
 
-    fn value(&mut self, depth: u32) -> Result<Value, Unread> {
+    fn value(&mut self, depth: u32) -> Result<Value, HistoryError> {
         if depth > DEPTH_MAX {
-            return self.wrong("nested too deep");
+            return self.error("values are nested too deeply");
         }
-        self.skip();
+        self.skip_whitespace();
         match self.chars.peek().map(|(_, c)| *c) {
-            None => self.wrong("something is missing here"),
+            None => self.error("unexpected end of input"),
             Some('{') => {
-                let start = self.place();
+                let start = self.offset();
                 let items = self.items('}', depth)?;
-                let key_length_max = (self.place() - start).saturating_mul(KEY_GROWTH_MAX);
+                let key_length_max = (self.offset() - start).saturating_mul(KEY_GROWTH_MAX);
                 if items.len() % 2 != 0 {
-                    return self.wrong("this map has a key without a value");
+                    return self.error("this map has a key without a value");
                 }
                 let mut fields = Map::new();
                 for pair in items.chunks(2) {
                     if let [key, value] = pair {
                         let key = key.as_str().map_or_else(|| key.to_string(), str::to_owned);
                         if key.len() > key_length_max {
-                            return self.wrong("maps are nested too deeply as keys of other maps; use keywords or strings as keys");
+                            return self.error("maps are nested too deeply as keys of other maps; use keywords or strings as keys");
                         }
                         if fields.insert(key, value.clone()).is_some() {
-                            return self.wrong("this map has a duplicate key");
+                            return self.error("this map has a duplicate key");
                         }
                     }
                 }
@@ -192,7 +197,7 @@ impl Reader<'_> {
             Some('[') => Ok(Value::Array(self.items(']', depth)?)),
             Some('(') => Ok(Value::Array(self.items(')', depth)?)),
             Some('"') => self.text(),
-            // A tag says of which type the next value is.
+            // `#` starts a set or a type tag. Tags are ignored.
             Some('#') => {
                 self.next();
                 if self.chars.peek().is_some_and(|(_, c)| *c == '{') {
@@ -204,7 +209,7 @@ impl Reader<'_> {
                 self.word();
                 self.value(depth + 1)
             }
-            Some('}' | ']' | ')') => self.wrong("a bracket that was never opened"),
+            Some('}' | ']' | ')') => self.error("unmatched closing bracket"),
             Some(_) => {
                 let word = self.word();
                 let plain = word.trim_end_matches(['N', 'M']);
@@ -221,11 +226,11 @@ impl Reader<'_> {
         }
     }
 
-    fn items(&mut self, close: char, depth: u32) -> Result<Vec<Value>, Unread> {
+    fn items(&mut self, close: char, depth: u32) -> Result<Vec<Value>, HistoryError> {
         let begin = self.line;
         self.next();
         let mut items = Vec::new();
-        while self.skip() {
+        while self.skip_whitespace() {
             if self.chars.peek().is_some_and(|(_, c)| *c == close) {
                 self.next();
                 return Ok(items);
@@ -233,10 +238,10 @@ impl Reader<'_> {
             items.push(self.value(depth + 1)?);
         }
         self.line = begin;
-        self.wrong("this bracket is never closed")
+        self.error("this bracket is never closed")
     }
 
-    fn text(&mut self) -> Result<Value, Unread> {
+    fn text(&mut self) -> Result<Value, HistoryError> {
         let mut text = String::new();
         self.next();
         while let Some(c) = self.next() {
@@ -246,7 +251,7 @@ impl Reader<'_> {
                 c => text.push(c),
             }
         }
-        self.wrong("this quote is never closed")
+        self.error("this quote is never closed")
     }
 
     fn word(&mut self) -> String {

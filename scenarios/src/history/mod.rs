@@ -1,8 +1,8 @@
 //! Linearizability checking of recorded histories, in the formats of Jepsen and Porcupine.
 //!
-//! A process starts an operation with `invoke`, and completes it with `ok`, `fail` (it had no effect) or `info` (its outcome is unknown).
-//! Events are in chronological order, or all have a `time`. Operations that touch at equal times are concurrent.
-//! Each key is checked separately.
+//! A process starts an operation with `invoke`, and completes it with `ok`, `fail` (it had no effect) or `info` (its
+//! outcome is unknown). Events must either be in chronological order or all have a `time`. If one operation completes
+//! at the same time as another is invoked, the two are concurrent. Each key is checked separately.
 
 mod edn;
 mod models;
@@ -12,18 +12,18 @@ use std::fmt;
 
 use abstractions::rpc::Service;
 use abstractions::rpc::property::{
-    Operation, Response, STEPS, STEPS_PER_CALL, Unexplained, Verdict, judge_within,
+    Operation, Response, STEPS, STEPS_PER_CALL, Unexplained, Verdict, check_within,
 };
 use serde_json::Value;
 
 pub use models::Model;
-use models::{Mutex, Queue, Register, Said, Set};
-use operations::{Call, Ending};
+use models::{Function, Mutex, Queue, Register, Set};
+use operations::{Call, CompletionType};
 
 /// Maximum number of search steps per key. The search is exponential, so a fuzzer would report the full budget as a timeout.
 const STEPS_MAX: u64 = if cfg!(fuzzing) { 2_000 } else { 100 * STEPS };
 
-/// How to interpret and check a history.
+/// Options for interpreting and checking a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
     /// The data type.
@@ -58,7 +58,7 @@ impl std::str::FromStr for InitialValue {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let value = edn::value(text).map_err(|error| error.problem)?;
-        Ok(InitialValue(models::plain(&value)))
+        Ok(InitialValue(models::canonical(&value)))
     }
 }
 
@@ -71,45 +71,46 @@ pub enum Pairs {
     Value,
 }
 
-/// What is wrong with a log.
+/// An error in a history: a malformed or ambiguous event.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unread {
-    /// The line, from 1.
+pub struct HistoryError {
+    /// The 1-based line number.
     pub line: usize,
-    /// What is there, and what was expected.
+    /// The error message.
     pub problem: String,
 }
 
-impl fmt::Display for Unread {
+impl fmt::Display for HistoryError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "line {}: {}", self.line, self.problem)
     }
 }
 
-/// What was found.
+/// The result of checking a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Judged {
-    /// How many operations there were.
+pub struct HistoryReport {
+    /// Number of operations.
     pub operations: usize,
-    /// How many of them completed successfully. Without any, there is nothing to check.
+    /// Number of operations that completed successfully. If there are none, there is nothing to check.
     pub completed: usize,
-    /// On how many keys.
+    /// Number of keys.
     pub keys: usize,
     /// The keys for which the search reached its step or memory limit.
-    pub undecided: Vec<String>,
-    /// The first answer that no order of the operations explains.
-    pub wrong: Option<Counterexample>,
+    pub inconclusive: Vec<String>,
+    /// The first linearizability violation, if any.
+    pub violation: Option<Counterexample>,
 }
 
-/// An answer that no order of the operations explains, with what there is to see around it.
+/// A response that is inconsistent with every linearization, and the operations around it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Counterexample {
-    /// The key; empty if there is only one object.
+    /// The key, or an empty string if the history has only one object.
     pub key: String,
-    /// What is wrong, in a sentence.
-    pub what: String,
-    /// The operations that may have to do with it, each a line: those before it that changed something last, and those beside it.
-    pub around: Vec<String>,
+    /// A one-line description of the violation.
+    pub description: String,
+    /// Related operations, one per line: the most recent preceding updates and the concurrent operations, followed by
+    /// the violating operation.
+    pub context: Vec<String>,
     /// A value that was read but never written, and so may be the register's initial value.
     pub unwritten: Option<String>,
 }
@@ -117,61 +118,61 @@ pub struct Counterexample {
 /// Checks whether a history is linearizable.
 ///
 /// # Errors
-/// The first event that is malformed or ambiguous.
-pub fn check(text: &str, options: &Options) -> Result<Judged, Unread> {
+/// Returns an error for the first malformed or ambiguous event.
+pub fn check(text: &str, options: &Options) -> Result<HistoryReport, HistoryError> {
     let calls = operations::by_key(&edn::events(text)?, options)?;
-    let is_ok = |call: &&Call| matches!(call.ended, Some((_, _, Ending::Ok, _)));
-    let mut judged = Judged {
+    let is_ok = |call: &&Call| matches!(call.completion, Some((_, _, CompletionType::Ok, _)));
+    let mut report = HistoryReport {
         operations: calls.values().map(Vec::len).sum(),
         completed: calls.values().flatten().filter(is_ok).count(),
         keys: calls.len(),
-        undecided: Vec::new(),
-        wrong: None,
+        inconclusive: Vec::new(),
+        violation: None,
     };
     for (key, mut calls) in calls {
         if let (Model::Register, Some(InitialValue(value))) = (options.model, &options.initial) {
             let write = Call {
                 process: String::new(),
-                said: Said::Write(value.clone()),
-                begun: (0, INITIAL),
-                ended: Some((0, INITIAL, Ending::Ok, Value::Null)),
+                function: Function::Write(value.clone()),
+                invocation: (0, INITIAL_LINE),
+                completion: Some((0, INITIAL_LINE, CompletionType::Ok, Value::Null)),
             };
             calls.insert(0, write);
         }
         let (found, decided) = match options.model {
-            Model::Register => of_object::<Register>(&key, &calls, options),
-            Model::Queue => of_object::<Queue>(&key, &calls, options),
-            Model::Mutex => of_object::<Mutex>(&key, &calls, options),
-            Model::Set => of_object::<Set>(&key, &calls, options),
+            Model::Register => check_key::<Register>(&key, &calls, options),
+            Model::Queue => check_key::<Queue>(&key, &calls, options),
+            Model::Mutex => check_key::<Mutex>(&key, &calls, options),
+            Model::Set => check_key::<Set>(&key, &calls, options),
         }?;
         if !decided {
-            judged.undecided.push(key);
+            report.inconclusive.push(key);
         }
-        judged.wrong = judged.wrong.or(found);
+        report.violation = report.violation.or(found);
     }
-    Ok(judged)
+    Ok(report)
 }
 
-/// The line number of the write that stands for the initial value.
-const INITIAL: usize = 0;
+/// The placeholder line number of the synthetic write that sets the initial value.
+const INITIAL_LINE: usize = 0;
 
-type Found = (Option<Counterexample>, bool);
+type KeyResult = (Option<Counterexample>, bool);
 
 /// Checks the operations on one key. The flag is false if the search reached a limit.
-fn of_object<S: models::Object>(
+fn check_key<S: models::SequentialSpec>(
     key: &str,
     calls: &[Call],
     options: &Options,
-) -> Result<Found, Unread> {
-    let operation = |call: &Call| -> Result<Operation<S>, Unread> {
-        let response = match &call.ended {
-            None | Some((_, _, Ending::Unknown, _)) => Response::Pending,
-            Some((_, _, Ending::Failed, _)) => Response::NotExecuted,
-            Some((at, line, Ending::Ok, value)) => {
-                let reply = S::reply(&call.said, value);
+) -> Result<KeyResult, HistoryError> {
+    let operation = |call: &Call| -> Result<Operation<S>, HistoryError> {
+        let response = match &call.completion {
+            None | Some((_, _, CompletionType::Unknown, _)) => Response::Pending,
+            Some((_, _, CompletionType::Failed, _)) => Response::NotExecuted,
+            Some((at, line, CompletionType::Ok, value)) => {
+                let reply = S::reply(&call.function, value);
                 Response::Returned(
                     *at,
-                    reply.map_err(|problem| Unread {
+                    reply.map_err(|problem| HistoryError {
                         line: *line,
                         problem,
                     })?,
@@ -179,8 +180,8 @@ fn of_object<S: models::Object>(
             }
         };
         Ok(Operation {
-            request: S::request(&call.said),
-            begun: call.begun.0,
+            request: S::request(&call.function),
+            begun: call.invocation.0,
             response,
             guess: Operation::<S>::NO_GUESS,
         })
@@ -188,15 +189,15 @@ fn of_object<S: models::Object>(
     let history: Vec<Operation<S>> = calls.iter().map(operation).collect::<Result<_, _>>()?;
     let steps = STEPS + STEPS_PER_CALL * history.len() as u64;
     Ok(
-        match judge_within(&history, steps.min(STEPS_MAX), options.memory) {
+        match check_within(&history, steps.min(STEPS_MAX), options.memory) {
             Verdict::Linearizable => (None, true),
             Verdict::Undecided => (None, false),
             Verdict::Unexplained(unexplained) => {
-                let mut wrong = counterexample(key, calls, &history, &unexplained);
+                let mut violation = counterexample(key, calls, &history, &unexplained);
                 if options.model == Model::Register && options.initial.is_none() {
-                    wrong.unwritten = unwritten(calls, &calls[unexplained.place]);
+                    violation.unwritten = unwritten(calls, &calls[unexplained.place]);
                 }
-                (Some(wrong), true)
+                (Some(violation), true)
             }
         },
     )
@@ -204,83 +205,80 @@ fn of_object<S: models::Object>(
 
 /// Returns the value that `culprit` observed, if it was never written and no write had completed before.
 fn unwritten(calls: &[Call], culprit: &Call) -> Option<String> {
-    let observed = match (&culprit.said, &culprit.ended) {
-        (Said::Read, Some((.., value))) => models::plain(value),
-        (Said::CompareAndSet(old, _), _) => old.clone(),
+    let observed = match (&culprit.function, &culprit.completion) {
+        (Function::Read, Some((.., value))) => models::canonical(value),
+        (Function::CompareAndSet(old, _), _) => old.clone(),
         _ => return None,
     };
     let rules_out = |call: &Call| {
-        let precedes = matches!(call.ended, Some((at, _, Ending::Ok, _)) if at < culprit.begun.0);
-        match &call.said {
-            Said::Write(value) | Said::CompareAndSet(_, value) | Said::Append(value) => {
-                precedes || *value == observed
-            }
+        let precedes = matches!(call.completion, Some((at, _, CompletionType::Ok, _)) if at < culprit.invocation.0);
+        match &call.function {
+            Function::Write(value)
+            | Function::CompareAndSet(_, value)
+            | Function::Append(value) => precedes || *value == observed,
             _ => precedes,
         }
     };
     (!calls.iter().any(rules_out)).then_some(observed)
 }
 
-/// So many operations are shown around the one that is wrong.
-const AROUND: usize = 12;
+/// Maximum number of related operations in a counterexample.
+const CONTEXT_MAX: usize = 12;
 
 fn counterexample<S: Service>(
     key: &str,
     calls: &[Call],
     history: &[Operation<S>],
-    wrong: &Unexplained<S::Reply>,
+    violation: &Unexplained<S::Reply>,
 ) -> Counterexample {
-    let line = |place: usize| {
-        let (call, operation) = (&calls[place], &history[place]);
-        if let (INITIAL, Said::Write(value)) = (call.begun.1, &call.said) {
+    let line = |index: usize| {
+        let (call, operation) = (&calls[index], &history[index]);
+        if let (INITIAL_LINE, Function::Write(value)) = (call.invocation.1, &call.function) {
             return format!("initial value {value}");
         }
-        let (answer, end) = match (&operation.response, &call.ended) {
+        let (outcome, end) = match (&operation.response, &call.completion) {
             (Response::Returned(_, reply), Some((_, line, ..))) => {
                 (reply.to_string(), line.to_string())
             }
             (Response::NotExecuted, Some((_, line, ..))) => ("failed".to_owned(), line.to_string()),
-            _ => ("nobody knows how it ended".to_owned(), "..".to_owned()),
+            _ => ("outcome unknown".to_owned(), "..".to_owned()),
         };
-        let begun = call.begun.1;
+        let begun = call.invocation.1;
         format!(
-            "lines {begun} to {end}  process {}  {} → {answer}",
+            "lines {begun} to {end}  process {}  {} → {outcome}",
             call.process, operation.request
         )
     };
-    let this = &history[wrong.place];
+    let this = &history[violation.place];
     let end = |operation: &Operation<S>| match &operation.response {
         Response::Returned(at, _) => *at,
         _ => u64::MAX,
     };
-    let matters = |place: &usize| {
-        let other = &history[*place];
-        *place != wrong.place
+    let is_relevant = |index: &usize| {
+        let other = &history[*index];
+        *index != violation.place
             && other.response != Response::NotExecuted
             && other.begun < end(this)
-            && (end(other) > this.begun || !S::reads(&other.request))
+            && (end(other) > this.begun || !S::is_read_only(&other.request))
     };
-    let mut around: Vec<usize> = (0..history.len()).filter(matters).collect();
-    around.sort_by_key(|place| end(&history[*place]));
-    let mut around = around.split_off(around.len().saturating_sub(AROUND));
-    around.push(wrong.place);
-    let instead: Vec<String> = wrong
+    let mut context: Vec<usize> = (0..history.len()).filter(is_relevant).collect();
+    context.sort_by_key(|index| end(&history[*index]));
+    let mut context = context.split_off(context.len().saturating_sub(CONTEXT_MAX));
+    context.push(violation.place);
+    let instead: Vec<String> = violation
         .instead
         .iter()
         .take(4)
         .map(ToString::to_string)
         .collect();
-    let why = match instead.as_slice() {
-        [] => "which no order of the operations explains".to_owned(),
-        some => format!(
-            "but all that was answered before allows {}",
-            some.join(" or ")
-        ),
+    let reason = match instead.as_slice() {
+        [] => "which is not possible in any linearization".to_owned(),
+        some => format!("but the earlier responses only allow {}", some.join(" or ")),
     };
     Counterexample {
         key: key.to_owned(),
-        what: format!("{}, {why}", line(wrong.place)),
-        around: around.into_iter().map(line).collect(),
+        description: format!("{}, {reason}", line(violation.place)),
+        context: context.into_iter().map(line).collect(),
         unwritten: None,
     }
 }
@@ -289,10 +287,10 @@ fn counterexample<S: Service>(
 mod tests {
     use std::cmp::Ordering;
 
-    use super::operations::earlier;
+    use super::operations::compare_times;
     use super::*;
 
-    fn check(text: &str, model: Model) -> Result<Judged, Unread> {
+    fn check(text: &str, model: Model) -> Result<HistoryReport, HistoryError> {
         super::check(text, &Options::new(model))
     }
 
@@ -313,7 +311,7 @@ mod tests {
         let is_valid = |events: &str| {
             check(&history(events), Model::Mutex)
                 .unwrap()
-                .wrong
+                .violation
                 .is_none()
         };
         let (first, second) = (
@@ -342,8 +340,8 @@ mod tests {
             let events = format!(
                 "0 invoke add 1; 0 ok add 1; 0 invoke add 2; 1 invoke read nil; 1 ok read {read}"
             );
-            let judged = check(&history(&events), Model::Set).unwrap();
-            assert_eq!(judged.wrong.is_none(), is_valid, "{read}");
+            let report = check(&history(&events), Model::Set).unwrap();
+            assert_eq!(report.violation.is_none(), is_valid, "{read}");
         }
     }
 
@@ -395,7 +393,7 @@ mod tests {
         assert!(
             check(&history(events), Model::Register)
                 .unwrap()
-                .wrong
+                .violation
                 .is_some()
         );
     }
@@ -411,46 +409,52 @@ mod tests {
 ";
 
     #[test]
-    fn a_stale_read_is_told_in_words() {
+    fn stale_read_is_reported_with_context() {
         let fresh = check(&STALE.replace("VALUE", "2"), Model::Register).unwrap();
-        assert_eq!((fresh.operations, fresh.keys, fresh.wrong), (3, 1, None));
-        let stale = check(&STALE.replace("VALUE", "1"), Model::Register).unwrap();
-        let wrong = stale.wrong.expect("it was overwritten before");
         assert_eq!(
-            wrong.what,
-            "lines 7 to 8  process 2  read → 1, but all that was answered before allows 2"
+            (fresh.operations, fresh.keys, fresh.violation),
+            (3, 1, None)
         );
-        assert_eq!(wrong.around.len(), 3);
+        let stale = check(&STALE.replace("VALUE", "1"), Model::Register).unwrap();
+        let violation = stale.violation.expect("the read is stale");
+        assert_eq!(
+            violation.description,
+            "lines 7 to 8  process 2  read → 1, but the earlier responses only allow 2"
+        );
+        assert_eq!(violation.context.len(), 3);
     }
 
     #[test]
-    fn keys_are_judged_apart_in_edn_and_json() {
+    fn keys_are_checked_separately_in_edn_and_json() {
         let json = r#"{"process":0,"type":"invoke","f":"put","key":"a","value":"x"}
             {"process":1,"type":"invoke","f":"cas","key":"b","value":[null,"y"]}
             {"process":0,"type":"ok","f":"put","key":"a","value":"x"}
             {"process":1,"type":"ok","f":"cas","key":"b","value":[null,"y"]}
             {"process":0,"type":"invoke","f":"get","key":"b"}
             {"process":0,"type":"ok","f":"get","key":"b","value":"y"}"#;
-        let judged = check(json, Model::Register).unwrap();
-        assert_eq!((judged.keys, judged.wrong), (2, None));
+        let report = check(json, Model::Register).unwrap();
+        assert_eq!((report.keys, report.violation), (2, None));
         let pairs = "[{:process 0 :type :invoke :f :read :value [5 nil]} {:process 0 :type :ok :f :read :value [5 3]}]";
-        let judged = check(pairs, Model::Register).unwrap();
-        assert_eq!(judged.wrong.map(|wrong| wrong.key), Some("5".to_owned()));
+        let report = check(pairs, Model::Register).unwrap();
+        assert_eq!(
+            report.violation.map(|violation| violation.key),
+            Some("5".to_owned())
+        );
     }
 
     #[test]
-    fn logs_of_several_clients_may_stand_one_after_the_other() {
+    fn concatenated_client_logs_are_sorted_by_time() {
         let log = r#"{"process":1,"type":"invoke","f":"read","time":30}
             {"process":1,"type":"ok","f":"read","value":"x","time":40}
             {"process":0,"type":"invoke","f":"write","value":"x","time":10}
             {"process":0,"type":"ok","f":"write","value":"x","time":20}"#;
-        assert_eq!(check(log, Model::Register).unwrap().wrong, None);
+        assert_eq!(check(log, Model::Register).unwrap().violation, None);
         let without = log.replacen(",\"time\":10", "", 1);
         assert_eq!(check(&without, Model::Register).unwrap_err().line, 3);
     }
 
     #[test]
-    fn lines_of_a_log_are_events_too() {
+    fn jepsen_log_lines_are_parsed_as_events() {
         let log = "INFO  jepsen.core - Worker 0 starting
 INFO  jepsen.util - 0\t:invoke\t:append\t\"x\"
 INFO  jepsen.util - 0\t:ok\t:append\t\"x\"
@@ -459,17 +463,17 @@ INFO  jepsen.util - 1\t:invoke\t:read\tnil
 INFO  jepsen.util - 2\t:invoke\t:read\tnil
 INFO  jepsen.util - 1\t:fail\t:read\t:timed-out
 INFO  jepsen.util - 2\t:ok\t:read\tnil";
-        let judged = check(log, Model::Register).unwrap();
-        let wrong = judged.wrong.expect("it was written before");
+        let report = check(log, Model::Register).unwrap();
+        let violation = report.violation.expect("the read misses an earlier write");
         assert!(
-            wrong
-                .what
+            violation
+                .description
                 .starts_with("lines 6 to 8  process 2  read → nil")
         );
     }
 
     #[test]
-    fn a_queue_gives_each_thing_once_and_in_order() {
+    fn queue_dequeues_in_fifo_order() {
         let log = |last: u32| {
             format!(
                 "{{:process 0 :type :invoke :f :enqueue :value 1}} {{:process 0 :type :ok :f :enqueue :value 1}}
@@ -477,23 +481,29 @@ INFO  jepsen.util - 2\t:ok\t:read\tnil";
                  {{:process 1 :type :invoke :f :dequeue}} {{:process 1 :type :ok :f :dequeue :value {last}}}"
             )
         };
-        assert_eq!(check(&log(1), Model::Queue).unwrap().wrong, None);
-        assert!(check(&log(2), Model::Queue).unwrap().wrong.is_some());
+        assert_eq!(check(&log(1), Model::Queue).unwrap().violation, None);
+        assert!(check(&log(2), Model::Queue).unwrap().violation.is_some());
     }
 
     #[test]
-    fn what_makes_no_sense_is_said_with_its_line() {
-        let said = |text: &str| check(text, Model::Register).unwrap_err().to_string();
+    fn parse_errors_include_line_number() {
+        let error_message = |text: &str| check(text, Model::Register).unwrap_err().to_string();
         assert_eq!(
-            said("{:process 0 :type :ok :f :read}"),
+            error_message("{:process 0 :type :ok :f :read}"),
             "line 1: process 0 has no pending operation"
         );
-        assert_eq!(said("\n{:type :ok}"), "line 2: an event without `process`");
         assert_eq!(
-            said("{:process 0 :type :invoke :f :push :value 1}"),
+            error_message("\n{:type :ok}"),
+            "line 2: event is missing `process`"
+        );
+        assert_eq!(
+            error_message("{:process 0 :type :invoke :f :push :value 1}"),
             "line 1: `push`, expected read, write, append or cas; `--model` selects another data type"
         );
-        assert_eq!(said("{:process 0"), "line 1: this bracket is never closed");
+        assert_eq!(
+            error_message("{:process 0"),
+            "line 1: this bracket is never closed"
+        );
     }
 
     #[test]
@@ -532,16 +542,19 @@ INFO  jepsen.util - 2\t:ok\t:read\tnil";
         let pair = r#"{"process":0,"type":"invoke","f":"write","value":1}
             {"process":0,"type":"ok","f":"write","value":1}
         "#;
-        let judged = check(&pair.repeat(50_000), Model::Register).unwrap();
-        assert_eq!((judged.operations, judged.wrong), (50_000, None));
+        let report = check(&pair.repeat(50_000), Model::Register).unwrap();
+        assert_eq!((report.operations, report.violation), (50_000, None));
     }
 
     #[test]
     fn integer_and_float_timestamps_have_a_total_order() {
         let large = 1_i64 << 53;
         let float = Value::from(9_007_199_254_740_992.0);
-        assert_eq!(earlier(&large.into(), &float), Ordering::Equal);
-        assert_eq!(earlier(&large.into(), &(large + 1).into()), Ordering::Less);
-        assert_eq!(earlier(&float, &(large + 1).into()), Ordering::Less);
+        assert_eq!(compare_times(&large.into(), &float), Ordering::Equal);
+        assert_eq!(
+            compare_times(&large.into(), &(large + 1).into()),
+            Ordering::Less
+        );
+        assert_eq!(compare_times(&float, &(large + 1).into()), Ordering::Less);
     }
 }

@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sim_core::kernel::time::LocalTime;
 
-/// What the operations of a log are about.
+/// The data type that the operations of a history act on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Model {
-    /// A register for each key: read, write, append, compare and set.
+    /// A register for each key: read, write, append and compare-and-set.
     Register,
-    /// A queue for each key: first in, first out.
+    /// A FIFO queue for each key.
     Queue,
     /// A mutex for each key: acquire and release.
     Mutex,
@@ -21,14 +21,14 @@ pub enum Model {
     Set,
 }
 
-/// What a process asked for, as logs write it.
+/// The function of an invocation, with its arguments.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Said {
+pub(super) enum Function {
     Read,
     Write(String),
-    /// Write at the end of what is there.
+    /// Appends to the current value.
     Append(String),
-    /// If this is there, put that there.
+    /// Writes the second value if the register holds the first.
     CompareAndSet(String, String),
     Enqueue(String),
     Dequeue,
@@ -38,8 +38,8 @@ pub(super) enum Said {
     Remove(String),
 }
 
-/// How a value is written; nothing, or an empty text, is `nil`.
-pub(super) fn plain(value: &Value) -> String {
+/// Returns the canonical string form of a value. Null and the empty string both become `nil`.
+pub(super) fn canonical(value: &Value) -> String {
     match value {
         Value::Null => "nil".to_owned(),
         Value::String(text) if text.is_empty() => "nil".to_owned(),
@@ -48,22 +48,22 @@ pub(super) fn plain(value: &Value) -> String {
     }
 }
 
-impl Said {
-    pub(super) fn read(model: Model, name: &str, value: &Value) -> Result<Said, String> {
+impl Function {
+    pub(super) fn parse(model: Model, name: &str, value: &Value) -> Result<Function, String> {
         Ok(match (model, name) {
-            (Model::Register | Model::Set, "read" | "get") => Said::Read,
-            (Model::Register, "write" | "put" | "set") => Said::Write(plain(value)),
-            (Model::Register, "append") => Said::Append(plain(value)),
+            (Model::Register | Model::Set, "read" | "get") => Function::Read,
+            (Model::Register, "write" | "put" | "set") => Function::Write(canonical(value)),
+            (Model::Register, "append") => Function::Append(canonical(value)),
             (Model::Register, "cas") => match value.as_array().map(Vec::as_slice) {
-                Some([old, new]) => Said::CompareAndSet(plain(old), plain(new)),
+                Some([old, new]) => Function::CompareAndSet(canonical(old), canonical(new)),
                 _ => return Err("`cas` takes two values, the old one and the new one".to_owned()),
             },
-            (Model::Queue, "enqueue" | "add") => Said::Enqueue(plain(value)),
-            (Model::Queue, "dequeue" | "poll") => Said::Dequeue,
-            (Model::Mutex, "acquire" | "lock") => Said::Acquire,
-            (Model::Mutex, "release" | "unlock") => Said::Release,
-            (Model::Set, "add") => Said::Add(plain(value)),
-            (Model::Set, "remove") => Said::Remove(plain(value)),
+            (Model::Queue, "enqueue" | "add") => Function::Enqueue(canonical(value)),
+            (Model::Queue, "dequeue" | "poll") => Function::Dequeue,
+            (Model::Mutex, "acquire" | "lock") => Function::Acquire,
+            (Model::Mutex, "release" | "unlock") => Function::Release,
+            (Model::Set, "add") => Function::Add(canonical(value)),
+            (Model::Set, "remove") => Function::Remove(canonical(value)),
             _ => {
                 let expected = match model {
                     Model::Register => "read, write, append or cas",
@@ -79,13 +79,13 @@ impl Said {
     }
 }
 
-/// An object that logs are about.
-pub(super) trait Object: Service {
-    /// Converts an operation that [`Said::read`] accepted for this model.
-    fn request(said: &Said) -> Self::Request;
+/// A sequential specification that histories can be checked against.
+pub(super) trait SequentialSpec: Service {
+    /// Converts an operation that [`Function::parse`] accepted for this model.
+    fn request(function: &Function) -> Self::Request;
 
-    /// What it answered, where that was ok.
-    fn reply(said: &Said, value: &Value) -> Result<Self::Reply, String>;
+    /// Converts the value of an `ok` completion to a reply.
+    fn reply(function: &Function, value: &Value) -> Result<Self::Reply, String>;
 }
 
 macro_rules! shown {
@@ -100,7 +100,7 @@ macro_rules! shown {
     };
 }
 
-/// A register.
+/// A register that supports read, write, append and compare-and-set.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Register;
 
@@ -123,7 +123,7 @@ shown!(RegisterRequest {
 pub(super) enum RegisterReply {
     Is(String),
     Done,
-    /// Something else was there.
+    /// The compare-and-set failed because the register held a different value.
     Different,
 }
 
@@ -153,30 +153,30 @@ impl Service for Register {
         RegisterReply::Done
     }
 
-    fn reads(request: &RegisterRequest) -> bool {
+    fn is_read_only(request: &RegisterRequest) -> bool {
         *request == RegisterRequest::Read
     }
 }
 
-impl Object for Register {
-    fn request(said: &Said) -> RegisterRequest {
-        match said.clone() {
-            Said::Write(value) => RegisterRequest::Write(value),
-            Said::Append(value) => RegisterRequest::Append(value),
-            Said::CompareAndSet(old, new) => RegisterRequest::CompareAndSet(old, new),
+impl SequentialSpec for Register {
+    fn request(function: &Function) -> RegisterRequest {
+        match function.clone() {
+            Function::Write(value) => RegisterRequest::Write(value),
+            Function::Append(value) => RegisterRequest::Append(value),
+            Function::CompareAndSet(old, new) => RegisterRequest::CompareAndSet(old, new),
             _ => RegisterRequest::Read,
         }
     }
 
-    fn reply(said: &Said, value: &Value) -> Result<RegisterReply, String> {
-        Ok(match said {
-            Said::Read => RegisterReply::Is(plain(value)),
+    fn reply(function: &Function, value: &Value) -> Result<RegisterReply, String> {
+        Ok(match function {
+            Function::Read => RegisterReply::Is(canonical(value)),
             _ => RegisterReply::Done,
         })
     }
 }
 
-/// A queue.
+/// A FIFO queue.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Queue;
 
@@ -219,27 +219,27 @@ impl Service for Queue {
         }
     }
 
-    fn reads(_: &QueueRequest) -> bool {
+    fn is_read_only(_: &QueueRequest) -> bool {
         false
     }
 
-    /// In a history `nil` means that the queue was empty.
+    /// Returns false for a dequeue of `nil`, which means that the queue was empty.
     fn took_effect(_: &QueueRequest, reply: &QueueReply) -> bool {
         !matches!(reply, QueueReply::Is(value) if value == "nil")
     }
 }
 
-impl Object for Queue {
-    fn request(said: &Said) -> QueueRequest {
-        match said {
-            Said::Enqueue(value) => QueueRequest::Enqueue(value.clone()),
+impl SequentialSpec for Queue {
+    fn request(function: &Function) -> QueueRequest {
+        match function {
+            Function::Enqueue(value) => QueueRequest::Enqueue(value.clone()),
             _ => QueueRequest::Dequeue,
         }
     }
 
-    fn reply(said: &Said, value: &Value) -> Result<QueueReply, String> {
-        Ok(match said {
-            Said::Dequeue => QueueReply::Is(plain(value)),
+    fn reply(function: &Function, value: &Value) -> Result<QueueReply, String> {
+        Ok(match function {
+            Function::Dequeue => QueueReply::Is(canonical(value)),
             _ => QueueReply::Enqueued,
         })
     }
@@ -288,20 +288,20 @@ impl Service for Mutex {
         }
     }
 
-    fn reads(_: &MutexRequest) -> bool {
+    fn is_read_only(_: &MutexRequest) -> bool {
         false
     }
 }
 
-impl Object for Mutex {
-    fn request(said: &Said) -> MutexRequest {
-        match said {
-            Said::Acquire => MutexRequest::Acquire,
+impl SequentialSpec for Mutex {
+    fn request(function: &Function) -> MutexRequest {
+        match function {
+            Function::Acquire => MutexRequest::Acquire,
             _ => MutexRequest::Release,
         }
     }
 
-    fn reply(_: &Said, value: &Value) -> Result<MutexReply, String> {
+    fn reply(_: &Function, value: &Value) -> Result<MutexReply, String> {
         match value {
             Value::Bool(false) => Err(
                 "`ok` with the value `false` is ambiguous; record a failed attempt as `fail`"
@@ -355,25 +355,25 @@ impl Service for Set {
         SetReply::Done
     }
 
-    fn reads(request: &SetRequest) -> bool {
+    fn is_read_only(request: &SetRequest) -> bool {
         *request == SetRequest::Read
     }
 }
 
-impl Object for Set {
-    fn request(said: &Said) -> SetRequest {
-        match said {
-            Said::Add(element) => SetRequest::Add(element.clone()),
-            Said::Remove(element) => SetRequest::Remove(element.clone()),
+impl SequentialSpec for Set {
+    fn request(function: &Function) -> SetRequest {
+        match function {
+            Function::Add(element) => SetRequest::Add(element.clone()),
+            Function::Remove(element) => SetRequest::Remove(element.clone()),
             _ => SetRequest::Read,
         }
     }
 
-    fn reply(said: &Said, value: &Value) -> Result<SetReply, String> {
-        let mut elements: Vec<String> = match (said, value) {
-            (Said::Read, Value::Null) => Vec::new(),
-            (Said::Read, Value::Array(elements)) => elements.iter().map(plain).collect(),
-            (Said::Read, _) => return Err("a read of a set returns a set or a list".to_owned()),
+    fn reply(function: &Function, value: &Value) -> Result<SetReply, String> {
+        let mut elements: Vec<String> = match (function, value) {
+            (Function::Read, Value::Null) => Vec::new(),
+            (Function::Read, Value::Array(elements)) => elements.iter().map(canonical).collect(),
+            (Function::Read, _) => return Err("a read of a set returns a set or a list".to_owned()),
             _ => return Ok(SetReply::Done),
         };
         // Duplicates are kept: a set that returns an element twice is wrong.

@@ -5,23 +5,23 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::models::{Said, plain};
-use super::{Options, Pairs, Unread};
+use super::models::{Function, canonical};
+use super::{HistoryError, Options, Pairs};
 
 /// An operation. Times are ranks in the order of all events, from 1.
 #[derive(Clone, Debug)]
 pub(super) struct Call {
     pub(super) process: String,
-    pub(super) said: Said,
+    pub(super) function: Function,
     /// Time and line of the invocation.
-    pub(super) begun: (u64, usize),
+    pub(super) invocation: (u64, usize),
     /// Time, line, type and value of the completion.
-    pub(super) ended: Option<(u64, usize, Ending, Value)>,
+    pub(super) completion: Option<(u64, usize, CompletionType, Value)>,
 }
 
 /// The type of a completion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Ending {
+pub(super) enum CompletionType {
     Ok,
     Failed,
     Unknown,
@@ -31,17 +31,17 @@ pub(super) enum Ending {
 struct Event<'h> {
     line: usize,
     process: String,
-    /// `None` for an invocation.
-    ending: Option<Ending>,
+    /// The completion type, or `None` for an invocation.
+    ending: Option<CompletionType>,
     fields: &'h Value,
 }
 
 impl<'h> Event<'h> {
-    /// Returns `None` for the events of the nemesis, which are faults rather than operations.
-    fn parse(line: usize, fields: &'h Value) -> Result<Option<Self>, Unread> {
+    /// Parses an event. Returns `None` for nemesis events, which are faults rather than operations.
+    fn parse(line: usize, fields: &'h Value) -> Result<Option<Self>, HistoryError> {
         let text = |name: &str| match &fields[name] {
-            Value::Null => Err(error(line, format!("an event without `{name}`"))),
-            value => Ok(plain(value)),
+            Value::Null => Err(error(line, format!("event is missing `{name}`"))),
+            value => Ok(canonical(value)),
         };
         let process = text("process")?;
         if process == "nemesis" {
@@ -52,9 +52,9 @@ impl<'h> Event<'h> {
                 text("f")?;
                 None
             }
-            "ok" | "return" => Some(Ending::Ok),
-            "fail" => Some(Ending::Failed),
-            "info" => Some(Ending::Unknown),
+            "ok" | "return" => Some(CompletionType::Ok),
+            "fail" => Some(CompletionType::Failed),
+            "info" => Some(CompletionType::Unknown),
             other => {
                 return Err(error(
                     line,
@@ -83,16 +83,16 @@ impl<'h> Event<'h> {
     }
 }
 
-fn error(line: usize, problem: impl Into<String>) -> Unread {
+fn error(line: usize, problem: impl Into<String>) -> HistoryError {
     let problem = problem.into();
-    Unread { line, problem }
+    HistoryError { line, problem }
 }
 
 /// Returns the operations on each key, in order of invocation.
 pub(super) fn by_key(
     events: &[(usize, Value)],
     options: &Options,
-) -> Result<BTreeMap<String, Vec<Call>>, Unread> {
+) -> Result<BTreeMap<String, Vec<Call>>, HistoryError> {
     let events = events
         .iter()
         .map(|(line, fields)| Event::parse(*line, fields));
@@ -106,7 +106,7 @@ pub(super) fn by_key(
     let mut spellings = Spellings::default();
     for (event, rank) in events.iter().zip(ranks) {
         let (line, process) = (event.line, event.process.as_str());
-        let is_significant = matches!(event.ending, None | Some(Ending::Ok));
+        let is_significant = matches!(event.ending, None | Some(CompletionType::Ok));
         let (key, value) = match (pairs, event.pair()) {
             (Pairs::KeyValue, Some((key, value))) => (key, value),
             (Pairs::KeyValue, None) if is_significant => {
@@ -121,32 +121,35 @@ pub(super) fn by_key(
         let key = if key.is_null() {
             String::new()
         } else {
-            plain(key)
+            canonical(key)
         };
         let Some(ending) = event.ending else {
-            let said = Said::read(options.model, event.function(), value);
-            let said = said.map_err(|problem| error(line, problem))?;
-            if !matches!(said, Said::Read | Said::Dequeue | Said::Append(_)) {
+            let function = Function::parse(options.model, event.function(), value);
+            let function = function.map_err(|problem| error(line, problem))?;
+            if !matches!(
+                function,
+                Function::Read | Function::Dequeue | Function::Append(_)
+            ) {
                 spellings.add(line, value)?;
             }
             let calls = all.entry(key.clone()).or_default();
-            if let Some((earlier, ..)) = pending.insert(process, (event, key, calls.len())) {
+            if let Some((previous, ..)) = pending.insert(process, (event, key, calls.len())) {
                 let problem = format!(
                     "process {process} already has a pending operation, from line {}; complete that with `info`, or use another process id",
-                    earlier.line
+                    previous.line
                 );
                 return Err(error(line, problem));
             }
             calls.push(Call {
                 process: process.to_owned(),
-                said,
-                begun: (rank, line),
-                ended: None,
+                function,
+                invocation: (rank, line),
+                completion: None,
             });
             continue;
         };
         let Some((invocation, invoked_key, index)) = pending.remove(process) else {
-            if ending == Ending::Unknown {
+            if ending == CompletionType::Unknown {
                 continue;
             }
             return Err(error(
@@ -168,20 +171,22 @@ pub(super) fn by_key(
             .get_mut(&invoked_key)
             .and_then(|calls| calls.get_mut(index))
         {
-            if ending == Ending::Ok && matches!(call.said, Said::Read | Said::Dequeue) {
+            if ending == CompletionType::Ok
+                && matches!(call.function, Function::Read | Function::Dequeue)
+            {
                 spellings.add(line, value)?;
             }
-            call.ended = Some((rank, line, ending, value.clone()));
+            call.completion = Some((rank, line, ending, value.clone()));
         }
     }
     for calls in all.values() {
-        let returns_list = |call: &Call| match (&call.said, &call.ended) {
-            (Said::Read, Some((_, line, Ending::Ok, Value::Array(_)))) => Some(*line),
+        let returns_list = |call: &Call| match (&call.function, &call.completion) {
+            (Function::Read, Some((_, line, CompletionType::Ok, Value::Array(_)))) => Some(*line),
             _ => None,
         };
         if calls
             .iter()
-            .any(|call| matches!(call.said, Said::Append(_)))
+            .any(|call| matches!(call.function, Function::Append(_)))
             && let Some(line) = calls.iter().find_map(returns_list)
         {
             let problem = "this read returns a list, but `append` concatenates strings; list append is not supported";
@@ -194,7 +199,7 @@ pub(super) fn by_key(
 /// Sorts the events by time if they have one, and returns the rank of each.
 ///
 /// Among events with equal times, invocations rank first, which makes their operations concurrent.
-fn sort(events: &mut [Event<'_>]) -> Result<Vec<u64>, Unread> {
+fn sort(events: &mut [Event<'_>]) -> Result<Vec<u64>, HistoryError> {
     let mut ranks: Vec<u64> = (1..).take(events.len()).collect();
     let Some(timed) = events.iter().find(|event| !event.fields["time"].is_null()) else {
         return Ok(ranks);
@@ -209,8 +214,9 @@ fn sort(events: &mut [Event<'_>]) -> Result<Vec<u64>, Unread> {
         );
         return Err(error(untimed.line, problem));
     }
-    let by_time =
-        |one: &Event<'_>, other: &Event<'_>| earlier(&one.fields["time"], &other.fields["time"]);
+    let by_time = |one: &Event<'_>, other: &Event<'_>| {
+        compare_times(&one.fields["time"], &other.fields["time"])
+    };
     events.sort_by(by_time);
     let mut order: Vec<usize> = (0..events.len()).collect();
     order.sort_by(|one, other| {
@@ -224,7 +230,7 @@ fn sort(events: &mut [Event<'_>]) -> Result<Vec<u64>, Unread> {
 }
 
 /// Orders timestamps, which may mix integers and floats. Sorting panics unless this is a total order.
-pub(super) fn earlier(one: &Value, other: &Value) -> Ordering {
+pub(super) fn compare_times(one: &Value, other: &Value) -> Ordering {
     let real = |time: &Value| time.as_f64().unwrap_or_default();
     // Breaks ties between large integers that round to the same float.
     #[expect(
@@ -240,12 +246,12 @@ pub(super) fn earlier(one: &Value, other: &Value) -> Ordering {
 }
 
 /// Decides whether two-element values are keys with their values, as `jepsen.independent` writes them.
-fn infer_pairs(events: &[Event<'_>]) -> Result<Pairs, Unread> {
+fn infer_pairs(events: &[Event<'_>]) -> Result<Pairs, HistoryError> {
     let invocations = || events.iter().filter(|event| event.ending.is_none());
     let Some(pair) = invocations().find(|event| event.pair().is_some()) else {
         return Ok(Pairs::Value);
     };
-    // These take no argument, so a pair can only be there for its key.
+    // These functions take no argument, so a pair must contain a key.
     let has_no_argument = |event: &Event<'_>| {
         matches!(
             event.function(),
@@ -265,7 +271,7 @@ fn infer_pairs(events: &[Event<'_>]) -> Result<Pairs, Unread> {
 }
 
 /// Rejects a value that would compare equal to a different one.
-fn reject_lossy(line: usize, value: &Value) -> Result<(), Unread> {
+fn reject_lossy(line: usize, value: &Value) -> Result<(), HistoryError> {
     /// Above 2^53, a floating-point number no longer represents every integer.
     const EXACT_MAX: f64 = 9_007_199_254_740_992.0;
     let check = |value| reject_lossy(line, value);
@@ -288,12 +294,12 @@ fn reject_lossy(line: usize, value: &Value) -> Result<(), Unread> {
 struct Spellings<'h>(BTreeMap<String, (&'h Value, usize)>);
 
 impl<'h> Spellings<'h> {
-    fn add(&mut self, line: usize, value: &'h Value) -> Result<(), Unread> {
+    fn add(&mut self, line: usize, value: &'h Value) -> Result<(), HistoryError> {
         reject_lossy(line, value)?;
         // The arguments of `cas` and the elements of a set are compared one by one.
         let elements = value.as_array().into_iter().flatten();
         for value in elements.chain([value]) {
-            let (known, first) = *self.0.entry(plain(value)).or_insert((value, line));
+            let (known, first) = *self.0.entry(canonical(value)).or_insert((value, line));
             if known != value {
                 let problem = format!(
                     "{value} here and {known} on line {first} may or may not be the same value; write them in the same way"

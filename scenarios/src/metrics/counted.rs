@@ -1,22 +1,22 @@
-//! The metrics of every run, as the engine counts them.
+//! The metrics that the engine collects in every run.
 
-use sim_core::kernel::property::Course;
-use sim_core::sim::Copies;
+use sim_core::kernel::property::Windowing;
+use sim_core::sim::MessageCount;
 
-use super::{Figure, Metrics};
-use crate::format::Unit;
+use super::{MetricValue, Metrics};
+use crate::format::MetricUnit;
 
-/// How a metric is read off a run; `None` if it is not known.
-type Read = fn(&Metrics) -> Option<Figure>;
+/// A function that extracts a metric from a run. Returns `None` if the value is unknown.
+type Read = fn(&Metrics) -> Option<MetricValue>;
 
-/// A metric of every run.
+/// A metric available in every run.
 pub(super) struct Counted {
     pub(super) name: &'static str,
     pub(super) read: Read,
-    pub(super) unit: Unit,
-    pub(super) course: Course,
-    /// It is a sum over messages, so that one kind of messages has its part.
-    pub(super) of_kind: Option<fn(Copies) -> u64>,
+    pub(super) unit: MetricUnit,
+    pub(super) course: Windowing,
+    /// Extracts the contribution of one message kind, if the metric is a sum over messages.
+    pub(super) of_kind: Option<fn(MessageCount) -> u64>,
     pub(super) what: &'static str,
 }
 
@@ -24,21 +24,21 @@ const fn counted(name: &'static str, read: Read, what: &'static str) -> Counted 
     Counted {
         name,
         read,
-        unit: Unit::Number,
-        course: Course::Flow,
+        unit: MetricUnit::Number,
+        course: Windowing::Delta,
         of_kind: None,
         what,
     }
 }
 
-/// The metrics of every run, in the order in which they are shown.
+/// The metrics available in every run, in display order.
 pub(super) const COUNTED: &[Counted] = &[
     Counted {
         of_kind: Some(|copies| copies.net),
         ..counted(
             "messages",
             |run| Some(run.counters.messages.into()),
-            "copies sent to other nodes; those that the network makes are not among them",
+            "messages sent to other nodes, one per receiver, excluding network duplicates",
         )
     },
     Counted {
@@ -46,93 +46,94 @@ pub(super) const COUNTED: &[Counted] = &[
         ..counted(
             "messages_with_self",
             |run| Some(run.counters.messages_with_self.into()),
-            "the same with the copies that nodes sent to themselves",
+            "messages sent, including those that nodes sent to themselves",
         )
     },
     counted(
         "sends",
         |run| Some(run.counters.sends.into()),
-        "messages to other nodes that the protocol handed to its links; what links send again, acknowledge or pass on does not count",
+        "messages to other nodes that the protocol passed to its links, excluding link-level retransmissions, \
+            acknowledgments and forwarding",
     ),
     Counted {
-        course: Course::Whole,
+        course: Windowing::WholeRun,
         ..counted(
             "steps",
             |run| run.steps.map(|steps| u64::from(steps).into()),
-            "latency of the last delivery if every message took one unit of time",
+            "latency of the last delivery, in message delays",
         )
     },
     counted(
         "bytes",
         |run| Some(run.counters.bytes.into()),
-        "bytes of those messages in the canonical encoding",
+        "bytes sent to other nodes, in the canonical encoding",
     ),
     counted(
         "frames",
         |run| Some(run.counters.frames.into()),
-        "frames put on the medium: on a bus a group send is one, elsewhere one a message",
+        "frames transmitted: one per multicast on a bus, otherwise one per message",
     ),
     counted(
         "received",
         |run| Some(run.counters.received.into()),
-        "messages received from other nodes; a copy that the network made counts again",
+        "messages received from other nodes, including network duplicates",
     ),
     counted(
         "lost",
         |run| Some(run.counters.lost.into()),
-        "messages that the network lost by chance",
+        "messages dropped by random loss",
     ),
     counted(
         "duplicated",
         |run| Some(run.counters.duplicated.into()),
-        "second copies that the network made",
+        "duplicates created by the network",
     ),
     counted(
         "corrupted",
         |run| Some(run.counters.corrupted.into()),
-        "messages dropped because a bit was flipped on the way",
+        "messages dropped because they were corrupted in transit",
     ),
     counted(
         "overflowed",
         |run| Some(run.counters.overflowed.into()),
-        "messages dropped because the queue of their channel was full",
+        "messages dropped because the channel's queue was full",
     ),
     counted(
         "cut",
         |run| Some(run.counters.cut.into()),
-        "messages lost in a partition",
+        "messages dropped by a partition",
     ),
     counted(
         "held",
         |run| Some(run.counters.held.into()),
-        "messages that waited for a partition to heal",
+        "messages held until a partition healed",
     ),
     counted(
         "omitted",
         |run| Some(run.counters.omitted.into()),
-        "messages that a node omitted to send or to receive",
+        "messages dropped by send or receive omission faults",
     ),
     counted(
         "refused",
         |run| Some(run.counters.refused.into()),
-        "messages in another's name that an assumed authenticated link refused",
+        "forged messages rejected by an assumed authenticated link",
     ),
     counted(
         "no_channel",
         |run| Some(run.counters.no_channel.into()),
-        "messages to a node that is no neighbour",
+        "messages addressed to a node that is not a neighbor",
     ),
     counted(
         "to_crashed",
         |run| Some(run.counters.to_crashed.into()),
-        "messages that arrived at a node that was down",
+        "messages that arrived at a crashed node",
     ),
     Counted {
-        course: Course::State,
+        course: Windowing::LastValue,
         ..counted(
             "in_flight",
             |run| Some(run.in_flight.into()),
-            "messages on their way, those that wait for a heal included",
+            "messages in flight, including those held by a partition",
         )
     },
     counted(
@@ -143,25 +144,25 @@ pub(super) const COUNTED: &[Counted] = &[
     counted(
         "recoveries",
         |run| Some(run.counters.recoveries.into()),
-        "nodes that came back from a crash",
+        "node recoveries after a crash",
     ),
     counted(
         "requests",
         |run| Some(run.counters.requests.into()),
-        "what the workload asked of nodes that were up",
+        "workload requests submitted to running nodes",
     ),
     counted(
         "indications",
         |run| Some(run.counters.indications.into()),
-        "all that nodes said through their uppermost port: deliveries, decisions, suspicions, the steps of a call",
+        "indications at the top-level port: deliveries, decisions, suspicions and call progress",
     ),
     counted(
         "traffic",
         |run| {
-            let copies = run.counters.kinds.of("Data").net;
-            (copies > 0).then_some(Figure::Ratio(copies, u64::from(run.nodes)))
+            let copies = run.counters.kinds.get("Data").net;
+            (copies > 0).then_some(MetricValue::Ratio(copies, u64::from(run.nodes)))
         },
-        "copies of what is spread (kind Data) sent to other nodes, a node; what is asked, offered or answered does not count",
+        "payload messages (kind Data) sent to other nodes, per node, excluding control messages",
     ),
     counted(
         "events",
@@ -169,8 +170,8 @@ pub(super) const COUNTED: &[Counted] = &[
         "events, as numbered in the trace",
     ),
     Counted {
-        unit: Unit::Time,
-        course: Course::Whole,
+        unit: MetricUnit::Time,
+        course: Windowing::WholeRun,
         ..counted(
             "virtual_time",
             |run| Some(run.virtual_time_ns.into()),

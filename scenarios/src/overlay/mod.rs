@@ -1,10 +1,15 @@
-//! Overlays by name: from a shape, a number of nodes and a seed to who is whose neighbour.
+//! Overlay topologies: builds a graph from a shape, a node count and a seed.
 //!
-//! `petgraph` holds a graph while it is drawn and counts its components; a run gets the kernel's sorted lists. The
-//! generators are our own, for no library serves: petgraph has none for these models, rustworkx-core brings `rand_distr`
-//! and the platform's `ln` (other bits elsewhere) besides rayon and ndarray, petgraph-gen has two of the four models,
-//! draws each pair of G(n,p), and its numbers move with the releases of `rand`. Here every draw is keyed by the seed
-//! and its place in the graph, so the same text gives the same edges everywhere; a table of digests holds that still.
+//! `petgraph` stores a graph during generation and counts its components. A run uses the kernel's sorted adjacency
+//! lists.
+//!
+//! Every random draw is keyed by the seed and its position in the graph, so a scenario produces the same edges on every
+//! platform. A golden table of digests checks this.
+//!
+//! The generators are implemented here because no library fits. petgraph has none for these models. rustworkx-core
+//! depends on rayon, ndarray, `rand_distr` and the platform's `ln`, whose results differ between platforms.
+//! petgraph-gen has only two of the four models, samples every pair of G(n,p), and its output changes between `rand`
+//! releases.
 //!
 //! ```
 //! use scenarios::overlay::{Shape, build, measure};
@@ -13,14 +18,14 @@
 //! assert_eq!(measure(&ring).to_string(), "10 links, degree 2, diameter 5, mean distance 2.78");
 //!
 //! let refused = build(&Shape::Hypercube, 10, 1).expect_err("ten is no power of two");
-//! assert_eq!(refused.to_string(), "a hypercube has 2^k nodes, not 10: 8 or 16");
+//! assert_eq!(refused.to_string(), "a hypercube needs 2^k nodes, found 10; use 8 or 16");
 //! ```
 
-mod facts;
+mod deterministic;
+mod error;
 pub(crate) mod file;
-mod impossible;
-mod plain;
 mod random;
+mod stats;
 #[cfg(test)]
 mod tests;
 
@@ -29,84 +34,88 @@ use std::fmt;
 use petgraph::graph::{NodeIndex, UnGraph};
 use sim_core::kernel::id::NodeId;
 pub use sim_core::kernel::overlay::Overlay;
-use sim_core::kernel::random::{Key, Probability, Purpose};
-use sim_core::kernel::time::Span;
+use sim_core::kernel::random::{DrawKey, Probability, Purpose};
+use sim_core::kernel::time::SimDuration;
 
-pub use facts::{Distances, Facts, components, measure};
+pub use error::TopologyError;
 pub use file::{GraphFile, Weight, read as read_file};
 pub(crate) use file::{is_round_trip, nanoseconds};
-pub use impossible::Impossible;
+pub use stats::{Distances, GraphStats, components, measure};
 
-/// The most links that a graph may have that is not complete: about what 1 GB holds while it is built. A grid of the most
-/// nodes has so many.
+/// Maximum number of links in a graph that is not complete. Building a graph of this size takes about 1 GB. The limit
+/// admits a grid with the maximum node count.
 pub const LINKS_MAX: u64 = 20_000_000;
 
-/// A family of graphs. With a number of nodes and, for the random ones, a seed, it is one graph.
+/// A graph family. Together with a node count and, for random families, a seed, it determines one graph.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Shape {
-    /// Everybody is everybody's neighbour: a full mesh.
+    /// A full mesh: every pair of nodes is linked.
     Complete,
-    /// All are neighbours of the centre, and of nobody else.
+    /// A star: every other node is linked only to the center.
     Star {
-        /// The node in the middle.
+        /// The center node.
         centre: NodeId,
     },
-    /// `0-1-…-(N-1)-0`, from 3 nodes.
+    /// The cycle `0-1-…-(N-1)-0`. Requires at least 3 nodes.
     Ring,
-    /// `0-1-…-(N-1)`.
+    /// The path `0-1-…-(N-1)`.
     Line,
-    /// A tree filled level by level from the root 0: the parent of `i` is `(i-1) / arity`.
+    /// A tree with root 0, filled level by level. The parent of `i` is `(i-1) / arity`.
     Tree {
-        /// How many children a node has at most, at least 1.
+        /// Maximum number of children per node. At least 1.
         arity: u32,
     },
-    /// A rectangular grid with ⌈√N⌉ columns, filled row by row: the last row may be partial. It is square if N is.
+    /// A rectangular grid with ⌈√N⌉ columns, filled row by row. The last row may be partial. The grid is square if N is
+    /// a perfect square.
     Grid,
-    /// Neighbours differ in one bit of their numbers; N is a power of two.
+    /// A hypercube: the IDs of neighbors differ in one bit. N must be a power of two.
     Hypercube,
-    /// One medium that all share. As a graph it is complete; that a frame on it is heard by all is the network's matter.
+    /// A shared medium. Its graph is complete, and the network model delivers each frame to all nodes.
     Bus,
-    /// Every node has `degree` neighbours; asymptotically uniform among all such graphs (Steger, Wormald 1999), and
-    /// from degree 3 on among the connected ones. Degree 1 gives pairs, degree 2 one or several rings.
+    /// A random graph in which every node has `degree` neighbors (Steger and Wormald 1999). The distribution is
+    /// asymptotically uniform over all such graphs, or over the connected ones if the degree is at least 3. Degree 1
+    /// produces pairs, and degree 2 produces one or more rings.
     RandomRegular {
-        /// How many neighbours each has, at least 1; `degree × N` is even.
+        /// Number of neighbors per node. Must be at least 1, and `degree × N` must be even.
         degree: u32,
     },
-    /// G(n,p): each pair is linked with probability `p`, independently (Gilbert 1959; Erdős, Rényi). Kept as drawn: it
-    /// may be in several pieces, and surely nearly is if `p` is below `ln N / N`.
+    /// An Erdős–Rényi graph G(n,p): each pair is linked independently with probability `p` (Gilbert 1959). The graph
+    /// may be disconnected, and almost surely is if `p` is below `ln N / N`.
     ErdosRenyi {
-        /// The probability of a link.
+        /// Probability that a pair is linked.
         p: Probability,
     },
-    /// A ring where each knows its `k` nearest, and each link is moved with probability `p` (Watts, Strogatz 1998).
-    /// Kept as drawn: it has `kN/2` links, and is in one piece with near certainty if `k` is well above `ln N`.
+    /// A ring lattice that links each node to its `k` nearest neighbors, with each link rewired with probability `p`
+    /// (Watts and Strogatz 1998). The graph has `kN/2` links. It may be disconnected, but that is very unlikely if `k`
+    /// is well above `ln N`.
     SmallWorld {
-        /// Neighbours before links move: even, from 2 to N-1.
+        /// Node degree before rewiring. Must be even, from 2 to N-1.
         k: u32,
-        /// The probability that a link moves its far end to anyone.
+        /// Probability that a link is rewired to a random node.
         p: Probability,
     },
-    /// Nodes come one by one and link to `m` earlier ones, each with a chance in proportion to its links (Barabási,
-    /// Albert 1999). The first `m+1` are a star, as in other libraries: `m(N-m)` links, always in one piece.
+    /// A preferential attachment graph (Barabási and Albert 1999). Each new node links to `m` earlier nodes, chosen
+    /// with probability proportional to their degree. As in other libraries, the first `m+1` nodes form a star. The
+    /// graph has `m(N-m)` links and is always connected.
     ScaleFree {
-        /// Links that a new node brings, from 1 to N-1.
+        /// Number of links added with each new node, from 1 to N-1.
         m: u32,
     },
-    /// The text of a file: GraphML, GML, DOT, a table, or a list of edges with a line `a b` for each, where a line with one name is a
-    /// node that may have no link, and `#` begins a comment.
+    /// A graph read from a file: GraphML, GML, DOT, a table or an edge list. An edge list has one line `a b` per edge.
+    /// A line with a single name declares a node, which may be isolated, and `#` starts a comment.
     ///
-    /// Nodes are numbered by their names if these are numbers or `n` and numbers, else in order of appearance. A link that is named
-    /// twice counts once, and one from a node to itself plays no part.
+    /// If all names are integers, or all are `n` plus an integer, nodes are numbered in numeric order. Otherwise they
+    /// are numbered in order of appearance. Duplicate edges and self-loops are ignored.
     File {
-        /// The text.
+        /// The file contents.
         text: String,
-        /// How long a message takes for each unit of a weight that says nothing of its unit.
-        per_weight: Option<Span>,
+        /// Latency per unit of weight, for weights that have no time unit.
+        per_weight: Option<SimDuration>,
     },
 }
 
 impl Shape {
-    /// Does the graph depend on the seed?
+    /// Returns whether the graph depends on the seed.
     #[must_use]
     pub const fn is_random(&self) -> bool {
         matches!(
@@ -134,31 +143,31 @@ impl fmt::Display for Shape {
             Shape::ErdosRenyi { p } => write!(f, "Erdős–Rényi graph with p = {p}"),
             Shape::SmallWorld { k, p } => write!(f, "small world with k = {k}, p = {p}"),
             Shape::ScaleFree { m } => write!(f, "scale-free graph with m = {m}"),
-            Shape::File { .. } => f.write_str("graph of a file"),
+            Shape::File { .. } => f.write_str("graph from a file"),
         }
     }
 }
 
-/// The graph of this shape with the nodes `0..nodes`. The seed plays a part in the random shapes only.
+/// Builds a graph of the given shape on the nodes `0..nodes`. Only random shapes use the seed.
 ///
-/// Sparse graphs of a million nodes take about a second. A random regular graph costs `links × degree` steps, so dense
-/// ones are for thousands of nodes.
+/// A sparse graph with a million nodes takes about a second. A random regular graph takes `links × degree` steps, so
+/// dense ones are practical only up to thousands of nodes.
 ///
 /// # Errors
-/// [`Impossible`] says why there is no such graph, and which one there is.
-pub fn build(shape: &Shape, nodes: u32, seed: u64) -> Result<Overlay, Impossible> {
+/// Returns a [`TopologyError`] if the graph cannot be built. Its message suggests valid parameters.
+pub fn build(shape: &Shape, nodes: u32, seed: u64) -> Result<Overlay, TopologyError> {
     if nodes == 0 {
-        return Err(Impossible::NoNodes);
+        return Err(TopologyError::NoNodes);
     }
-    let key = || Key::new(seed, Purpose::Topology);
+    let key = || DrawKey::new(seed, Purpose::Topology);
     match *shape {
         Shape::Complete | Shape::Bus => Ok(Overlay::complete(nodes)),
-        Shape::Star { centre } => plain::star(nodes, centre),
-        Shape::Ring => plain::ring(nodes),
-        Shape::Line => plain::line(nodes),
-        Shape::Tree { arity } => plain::tree(nodes, arity),
-        Shape::Grid => plain::grid(nodes),
-        Shape::Hypercube => plain::hypercube(nodes),
+        Shape::Star { centre } => deterministic::star(nodes, centre),
+        Shape::Ring => deterministic::ring(nodes),
+        Shape::Line => deterministic::line(nodes),
+        Shape::Tree { arity } => deterministic::tree(nodes, arity),
+        Shape::Grid => deterministic::grid(nodes),
+        Shape::Hypercube => deterministic::hypercube(nodes),
         Shape::RandomRegular { degree } => random::regular(nodes, degree, key()),
         Shape::ErdosRenyi { p } => random::erdos_renyi(nodes, p, key()),
         Shape::SmallWorld { k, p } => random::small_world(nodes, k, p, key()),
@@ -167,44 +176,44 @@ pub fn build(shape: &Shape, nodes: u32, seed: u64) -> Result<Overlay, Impossible
     }
 }
 
-/// The overlay as a graph of `petgraph`, for whatever that library can say about it. Node `i` has the index `i`.
+/// Converts the overlay to a `petgraph` graph. Node `i` has index `i`.
 ///
-/// A complete overlay takes no memory; its graph takes 16 bytes a link.
+/// A complete overlay stores no links, but the converted graph takes 16 bytes per link.
 #[must_use]
 pub fn to_petgraph(overlay: &Overlay) -> UnGraph<(), ()> {
-    let mut web = unlinked(overlay.nodes());
+    let mut graph = empty_graph(overlay.nodes());
     for (a, b) in overlay.edges() {
-        web.add_edge(NodeIndex::from(a.0), NodeIndex::from(b.0), ());
+        graph.add_edge(NodeIndex::from(a.0), NodeIndex::from(b.0), ());
     }
-    web
+    graph
 }
 
-/// A graph of nodes without links.
-fn unlinked(nodes: u32) -> UnGraph<(), ()> {
-    let mut web = UnGraph::with_capacity(nodes as usize, 0);
+/// Returns a graph with `nodes` nodes and no edges.
+fn empty_graph(nodes: u32) -> UnGraph<(), ()> {
+    let mut graph = UnGraph::with_capacity(nodes as usize, 0);
     for _ in 0..nodes {
-        web.add_node(());
+        graph.add_node(());
     }
-    web
+    graph
 }
 
-/// The overlay of what was drawn.
-fn overlay_of(web: &UnGraph<(), ()>) -> Overlay {
+/// Converts a `petgraph` graph to an overlay.
+fn from_petgraph(graph: &UnGraph<(), ()>) -> Overlay {
     let number = |index: NodeIndex| {
         NodeId(u32::try_from(index.index()).expect("petgraph numbers nodes by u32"))
     };
-    let nodes = u32::try_from(web.node_count()).expect("petgraph numbers nodes by u32");
-    let edges = web
+    let nodes = u32::try_from(graph.node_count()).expect("petgraph numbers nodes by u32");
+    let edges = graph
         .raw_edges()
         .iter()
         .map(|edge| (number(edge.source()), number(edge.target())));
     Overlay::from_edges(nodes, edges)
 }
 
-/// Refuses a graph with more links than are built.
-const fn within_bounds(links: u64) -> Result<(), Impossible> {
+/// Rejects a graph with more than [`LINKS_MAX`] links.
+const fn check_link_limit(links: u64) -> Result<(), TopologyError> {
     if links > LINKS_MAX {
-        return Err(Impossible::TooManyLinks { links });
+        return Err(TopologyError::TooManyLinks { links });
     }
     Ok(())
 }

@@ -1,118 +1,126 @@
-//! The shapes that are drawn.
+//! Random graph generators.
 //!
-//! A draw is named by its place in the graph: the node whose links are drawn, and the how-manieth question about it. So
-//! a larger Erdős–Rényi or scale-free graph of the same seed contains the smaller one. The only logarithm is the kernel's.
+//! Each draw is keyed by its position in the graph: the node whose links are being sampled, and a sequence number. A
+//! larger Erdős–Rényi or scale-free graph therefore contains the smaller one with the same seed. All logarithms use the
+//! kernel's deterministic `ln`.
 
 use petgraph::algo::connected_components;
 use petgraph::graph::{NodeIndex, UnGraph};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::overlay::Overlay;
-use sim_core::kernel::random::{Draws, Key, Probability, detmath};
+use sim_core::kernel::random::{DrawKey, Draws, Probability, detmath};
 
-use super::{Impossible, overlay_of, unlinked, within_bounds};
+use super::{TopologyError, check_link_limit, empty_graph, from_petgraph};
 
-/// How often a regular graph is drawn anew. Most attempts succeed.
+/// Maximum number of attempts to generate a regular graph. Most attempts succeed.
 const ATTEMPTS: u32 = 1000;
 
-/// Steger and Wormald's pairing (1999), good for sparse graphs; a dense one is the complement of a sparse one.
-pub(super) fn regular(nodes: u32, degree: u32, key: Key) -> Result<Overlay, Impossible> {
+/// Generates a random regular graph with the pairing algorithm of Steger and Wormald (1999). The algorithm suits sparse
+/// graphs, so a dense graph is generated as the complement of a sparse one.
+pub(super) fn regular(nodes: u32, degree: u32, key: DrawKey) -> Result<Overlay, TopologyError> {
     if degree == 0 {
-        return Err(Impossible::NoDegree);
+        return Err(TopologyError::ZeroDegree);
     }
     if degree >= nodes {
-        return Err(Impossible::TooFewNodes {
-            neighbours: degree,
+        return Err(TopologyError::TooFewNodes {
+            neighbors: degree,
             nodes,
         });
     }
     if degree % 2 == 1 && nodes % 2 == 1 {
-        return Err(Impossible::OddDegreeSum { degree, nodes });
+        return Err(TopologyError::OddDegreeSum { degree, nodes });
     }
-    within_bounds(u64::from(nodes) * u64::from(degree) / 2)?;
+    check_link_limit(u64::from(nodes) * u64::from(degree) / 2)?;
     let absent = nodes - 1 - degree;
-    let drawn = degree.min(absent);
+    let sampled_degree = degree.min(absent);
     for attempt in 0..ATTEMPTS {
-        let Some(web) = pair_up(nodes, drawn, key, attempt) else {
+        let Some(graph) = pair_stubs(nodes, sampled_degree, key, attempt) else {
             continue;
         };
-        if drawn < degree {
-            // With half of the others for neighbours, everybody reaches everybody.
-            return Ok(complement(&overlay_of(&web)));
+        if sampled_degree < degree {
+            // A graph in which each node is adjacent to at least half of the others is always connected.
+            return Ok(complement(&from_petgraph(&graph)));
         }
-        // Degree 2 and below is rarely in one piece; above, it nearly always is, and people count on it.
-        if degree <= 2 || connected_components(&web) == 1 {
-            return Ok(overlay_of(&web));
+        // Graphs of degree 2 or less are rarely connected. With a higher degree they almost always are, and users rely
+        // on that.
+        if degree <= 2 || connected_components(&graph) == 1 {
+            return Ok(from_petgraph(&graph));
         }
     }
-    Err(Impossible::NotFound {
+    Err(TopologyError::AttemptsExhausted {
         degree,
         nodes,
         attempts: ATTEMPTS,
     })
 }
 
-/// Links two free ends at a time, uniform among those that may be linked. None if what is left over cannot be.
+/// Repeatedly links two free stubs (half-edges), chosen uniformly among the valid pairs. Returns `None` if the
+/// remaining stubs cannot be paired.
 ///
-/// In the usual shortcut the ends are shuffled, paired in one go, and only what collided is shuffled again; it is not
-/// the same: at fifty nodes of degree 3 it gives a fifth more triangles than there should be.
-fn pair_up(nodes: u32, degree: u32, key: Key, attempt: u32) -> Option<UnGraph<(), ()>> {
-    let mut web = unlinked(nodes);
-    let mut free: Vec<u32> = (0..nodes)
+/// A common shortcut shuffles and pairs all stubs in one pass and reshuffles only the collisions. That shortcut is
+/// biased: with 50 nodes of degree 3, it produces 20% too many triangles.
+fn pair_stubs(nodes: u32, degree: u32, key: DrawKey, attempt: u32) -> Option<UnGraph<(), ()>> {
+    let mut graph = empty_graph(nodes);
+    let mut stubs: Vec<u32> = (0..nodes)
         .flat_map(|node| (0..degree).map(move |_| node))
         .collect();
-    let mut in_vain = 0;
+    let mut rejections = 0;
     for ordinal in 0.. {
-        if free.is_empty() {
+        if stubs.is_empty() {
             break;
         }
         let draws = key.at(u64::from(attempt), ordinal);
-        let one = place_below(draws, 0, free.len());
-        let other = place_below(draws, 1, free.len() - 1);
+        let one = sample_index(draws, 0, stubs.len());
+        let other = sample_index(draws, 1, stubs.len() - 1);
         let other = other + usize::from(other >= one);
-        let (a, b) = (NodeIndex::from(free[one]), NodeIndex::from(free[other]));
-        if a == b || web.contains_edge(a, b) {
-            in_vain += 1;
-            if in_vain >= free.len() && !can_go_on(&web, &free) {
+        let (a, b) = (NodeIndex::from(stubs[one]), NodeIndex::from(stubs[other]));
+        if a == b || graph.contains_edge(a, b) {
+            rejections += 1;
+            if rejections >= stubs.len() && !has_valid_pair(&graph, &stubs) {
                 return None;
             }
             continue;
         }
-        in_vain = 0;
-        web.add_edge(a, b, ());
-        free.swap_remove(one.max(other));
-        free.swap_remove(one.min(other));
+        rejections = 0;
+        graph.add_edge(a, b, ());
+        stubs.swap_remove(one.max(other));
+        stubs.swap_remove(one.min(other));
     }
-    Some(web)
+    Some(graph)
 }
 
-/// Are there two nodes with free ends and no link between them?
-fn can_go_on(web: &UnGraph<(), ()>, ends: &[u32]) -> bool {
-    let mut free = ends.to_vec();
-    free.sort();
-    free.dedup();
-    free.iter().enumerate().any(|(place, a)| {
-        free[place + 1..]
+/// Returns whether two distinct, nonadjacent nodes both have free stubs.
+fn has_valid_pair(graph: &UnGraph<(), ()>, endpoints: &[u32]) -> bool {
+    let mut stubs = endpoints.to_vec();
+    stubs.sort();
+    stubs.dedup();
+    stubs.iter().enumerate().any(|(index, a)| {
+        stubs[index + 1..]
             .iter()
-            .any(|b| !web.contains_edge(NodeIndex::from(*a), NodeIndex::from(*b)))
+            .any(|b| !graph.contains_edge(NodeIndex::from(*a), NodeIndex::from(*b)))
     })
 }
 
 fn complement(graph: &Overlay) -> Overlay {
     let nodes = graph.nodes();
     let pairs = (0..nodes).flat_map(|a| (a + 1..nodes).map(move |b| (NodeId(a), NodeId(b))));
-    let absent = pairs.filter(|(a, b)| graph.place(*a, *b).is_none());
+    let absent = pairs.filter(|(a, b)| graph.neighbor_index(*a, *b).is_none());
     Overlay::from_edges(nodes, absent)
 }
 
-/// Each node asks for its links to the nodes before it, and skips from one to the next by geometric steps (Batagelj,
-/// Brandes 2005): one draw a link and one a node.
-pub(super) fn erdos_renyi(nodes: u32, p: Probability, key: Key) -> Result<Overlay, Impossible> {
+/// Generates G(n,p). Each node samples its links to lower-numbered nodes with geometric skips (Batagelj and Brandes
+/// 2005). This takes one draw per link and one per node.
+pub(super) fn erdos_renyi(
+    nodes: u32,
+    p: Probability,
+    key: DrawKey,
+) -> Result<Overlay, TopologyError> {
     if p.is_always() {
         return Ok(Overlay::complete(nodes));
     }
     let pairs = u128::from(nodes) * u128::from(nodes - 1) / 2;
     let expected = (pairs * u128::from(p.threshold())) >> 64;
-    within_bounds(u64::try_from(expected).expect("fewer than the pairs of 2^32 nodes"))?;
+    check_link_limit(u64::try_from(expected).expect("fewer than the pairs of 2^32 nodes"))?;
     let mut edges = Vec::new();
     if !p.is_never() {
         let ln_absent = ln_of_complement(p);
@@ -131,7 +139,7 @@ pub(super) fn erdos_renyi(nodes: u32, p: Probability, key: Key) -> Result<Overla
     Ok(Overlay::from_edges(nodes, edges))
 }
 
-/// `ln(1 - p)`. Below 2⁻²⁰ three terms of the series have less error than `1 - p` would have.
+/// Returns `ln(1 - p)`. For `p` below 2⁻²⁰, three terms of the Taylor series are more accurate than computing `1 - p`.
 fn ln_of_complement(p: Probability) -> f64 {
     const STEP: f64 = 1.0 / 18_446_744_073_709_551_616.0;
     if p.threshold() < 1 << 44 {
@@ -142,7 +150,8 @@ fn ln_of_complement(p: Probability) -> f64 {
     }
 }
 
-/// How many absent links precede the next one: rounded down once, and capped where no node is.
+/// Samples the number of absent links before the next link. The result is rounded down and capped at `u32::MAX`, which
+/// is beyond every node ID.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
@@ -153,24 +162,25 @@ fn geometric(draws: Draws, ln_absent: f64) -> u64 {
     (skipped as u64).min(u64::from(u32::MAX))
 }
 
-/// In `k/2` laps around the ring: in lap `j` each node may move the far end of its link to the `j`-th after it.
+/// Generates a Watts–Strogatz graph in `k/2` laps around the ring. In lap `j`, each node may rewire the link to its
+/// `j`-th successor.
 pub(super) fn small_world(
     nodes: u32,
     k: u32,
     p: Probability,
-    key: Key,
-) -> Result<Overlay, Impossible> {
+    key: DrawKey,
+) -> Result<Overlay, TopologyError> {
     if k == 0 || k % 2 == 1 {
-        return Err(Impossible::OddNeighbourhood { k });
+        return Err(TopologyError::InvalidLatticeDegree { k });
     }
     if k >= nodes {
-        return Err(Impossible::TooFewNodes {
-            neighbours: k,
+        return Err(TopologyError::TooFewNodes {
+            neighbors: k,
             nodes,
         });
     }
-    within_bounds(u64::from(nodes) * u64::from(k / 2))?;
-    let mut web = unlinked(nodes);
+    check_link_limit(u64::from(nodes) * u64::from(k / 2))?;
+    let mut graph = empty_graph(nodes);
     let mut degrees = vec![k; nodes as usize];
     let after = |node: u32, lap: u32| {
         let far = u64::from(node) + u64::from(lap);
@@ -178,71 +188,72 @@ pub(super) fn small_world(
     };
     for lap in 1..=k / 2 {
         for node in 0..nodes {
-            web.add_edge(NodeIndex::from(node), NodeIndex::from(after(node, lap)), ());
+            graph.add_edge(NodeIndex::from(node), NodeIndex::from(after(node, lap)), ());
         }
     }
     for lap in 1..=k / 2 {
         for node in 0..nodes {
             let draws = key.at(u64::from(node), u64::from(lap));
-            // Whoever knows everybody has nowhere to move a link.
+            // A node that is adjacent to all others cannot rewire a link.
             if !draws.chance(0, p) || degrees[node as usize] == nodes - 1 {
                 continue;
             }
             let here = NodeIndex::from(node);
-            let moved = (1..)
-                .map(|lane| place_below(draws, lane, nodes as usize))
+            let new_target = (1..)
+                .map(|lane| sample_index(draws, lane, nodes as usize))
                 .map(NodeIndex::new)
-                .find(|other| *other != here && !web.contains_edge(here, *other))
-                .expect("there is somebody it does not know");
-            let left = NodeIndex::from(after(node, lap));
-            let link = web
-                .find_edge(here, left)
-                .expect("only its own turn moves it");
-            web.remove_edge(link);
-            web.add_edge(here, moved, ());
-            degrees[left.index()] -= 1;
-            degrees[moved.index()] += 1;
+                .find(|other| *other != here && !graph.contains_edge(here, *other))
+                .expect("the node has at least one non-neighbor");
+            let old_target = NodeIndex::from(after(node, lap));
+            let link = graph
+                .find_edge(here, old_target)
+                .expect("each edge is rewired at most once");
+            graph.remove_edge(link);
+            graph.add_edge(here, new_target, ());
+            degrees[old_target.index()] -= 1;
+            degrees[new_target.index()] += 1;
         }
     }
-    Ok(overlay_of(&web))
+    Ok(from_petgraph(&graph))
 }
 
-/// A place in a list of the ends of all links so far is a node with a chance in proportion to its links.
-pub(super) fn scale_free(nodes: u32, m: u32, key: Key) -> Result<Overlay, Impossible> {
+/// Generates a Barabási–Albert graph. Sampling uniformly from the endpoints of all existing links selects each node
+/// with probability proportional to its degree.
+pub(super) fn scale_free(nodes: u32, m: u32, key: DrawKey) -> Result<Overlay, TopologyError> {
     if m == 0 {
-        return Err(Impossible::NoLinksBrought);
+        return Err(TopologyError::ZeroLinksPerNode);
     }
     if m >= nodes {
-        return Err(Impossible::TooFewNodes {
-            neighbours: m,
+        return Err(TopologyError::TooFewNodes {
+            neighbors: m,
             nodes,
         });
     }
-    within_bounds(u64::from(m) * u64::from(nodes - m))?;
-    // Ends of one link lie next to each other.
-    let mut ends: Vec<u32> = (1..=m).flat_map(|leaf| [0, leaf]).collect();
-    // The last node that linked to each.
+    check_link_limit(u64::from(m) * u64::from(nodes - m))?;
+    // The two endpoints of each link are stored consecutively.
+    let mut endpoints: Vec<u32> = (1..=m).flat_map(|leaf| [0, leaf]).collect();
+    // For each node, the most recent node that linked to it.
     let mut linked_by = vec![0; nodes as usize];
     for node in m + 1..nodes {
-        let before = ends.len();
+        let before = endpoints.len();
         let mut draws = (0..).map(|ordinal| key.at(u64::from(node), ordinal));
         for _ in 0..m {
             let target = draws
                 .by_ref()
-                .map(|draws| ends[place_below(draws, 0, before)])
+                .map(|draws| endpoints[sample_index(draws, 0, before)])
                 .find(|target| linked_by[*target as usize] != node)
                 .expect("more than m nodes have links");
             linked_by[target as usize] = node;
-            ends.extend([target, node]);
+            endpoints.extend([target, node]);
         }
     }
-    let edges = ends
+    let edges = endpoints
         .chunks_exact(2)
         .map(|link| (NodeId(link[0]), NodeId(link[1])));
     Ok(Overlay::from_edges(nodes, edges))
 }
 
-/// A place in a list of this length.
-fn place_below(draws: Draws, lane: u32, length: usize) -> usize {
-    usize::try_from(draws.below(lane, length as u64)).expect("below a usize")
+/// Samples an index uniformly from `0..length`.
+fn sample_index(draws: Draws, lane: u32, length: usize) -> usize {
+    usize::try_from(draws.below(lane, length as u64)).expect("the value fits in usize")
 }

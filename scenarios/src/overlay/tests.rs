@@ -1,8 +1,8 @@
-//! What the shapes are: published tables, structure, and digests of every generated graph.
+//! Tests for overlays: textbook values, structural properties, file parsing and golden digests.
 
 use petgraph::algo::dijkstra;
 use petgraph::graph::NodeIndex;
-use sim_core::kernel::canonical::Fold;
+use sim_core::kernel::canonical::StableHasher;
 
 use super::*;
 
@@ -10,25 +10,25 @@ fn probability(text: &str) -> Probability {
     Probability::parse(text).unwrap()
 }
 
-fn made(shape: &Shape, nodes: u32, seed: u64) -> Overlay {
-    build(shape, nodes, seed).unwrap_or_else(|why| panic!("{shape} of {nodes}: {why}"))
+fn build_ok(shape: &Shape, nodes: u32, seed: u64) -> Overlay {
+    build(shape, nodes, seed).unwrap_or_else(|error| panic!("{shape} of {nodes}: {error}"))
 }
 
-fn facts(shape: &Shape, nodes: u32) -> Facts {
-    measure(&made(shape, nodes, 0))
+fn stats(shape: &Shape, nodes: u32) -> GraphStats {
+    measure(&build_ok(shape, nodes, 0))
 }
 
-fn refused(shape: &Shape, nodes: u32) -> String {
+fn build_error(shape: &Shape, nodes: u32) -> String {
     match build(shape, nodes, 0) {
         Ok(overlay) => panic!("{shape} of {nodes}: {}", measure(&overlay)),
-        Err(why) => why.to_string(),
+        Err(error) => error.to_string(),
     }
 }
 
-/// As in every textbook: links, diameter, and the mean distance as a ratio.
+/// Asserts the link count, the diameter and the mean distance, which is given as a fraction.
 #[track_caller]
 fn assert_exact(shape: &Shape, nodes: u32, links: u32, diameter: u32, (num, den): (u64, u64)) {
-    let facts = facts(shape, nodes);
+    let facts = stats(shape, nodes);
     let distances = facts.distances.expect("connected and small");
     assert_eq!(
         (facts.links, distances.diameter),
@@ -43,9 +43,9 @@ fn assert_exact(shape: &Shape, nodes: u32, links: u32, diameter: u32, (num, den)
     );
 }
 
-/// The table of graphs that textbooks have: links, diameter, mean distance, cost of flooding.
+/// Checks link counts, diameters and mean distances against the textbook formulas.
 #[test]
-fn links_and_distances_are_those_of_the_table() {
+fn links_and_distances_match_formulas() {
     for n in [3_u32, 4, 5, 10, 33, 100] {
         let wide = u64::from(n);
         let star = Shape::Star {
@@ -75,9 +75,9 @@ fn links_and_distances_are_those_of_the_table() {
     }
 }
 
-/// In a tree each link is on the way of as many pairs as it parts: the sum of distances is Σ s(N-s) over its links.
+/// A tree edge that splits off s nodes lies on s(N-s) paths, so the sum of distances is Σ s(N-s) over all edges.
 #[test]
-fn distances_in_a_tree_are_those_of_the_table() {
+fn tree_distances_match_formula() {
     for arity in [1, 2, 3] {
         for n in 1..=64 {
             let mut below = vec![1_u64; n as usize];
@@ -85,7 +85,7 @@ fn distances_in_a_tree_are_those_of_the_table() {
                 below[(node - 1) / arity as usize] += below[node];
             }
             let parted = |s: &u64| s * (u64::from(n) - s);
-            let facts = facts(&Shape::Tree { arity }, n);
+            let facts = stats(&Shape::Tree { arity }, n);
             let distances = facts.distances.unwrap();
             assert_eq!(facts.links, u64::from(n - 1));
             assert_eq!(distances.sum, below[1..].iter().map(parted).sum::<u64>());
@@ -97,18 +97,18 @@ fn distances_in_a_tree_are_those_of_the_table() {
             }
         }
     }
-    // ~ 2 log2 N - O(1): what is taken off tends to 6.
-    let distances = facts(&Shape::Tree { arity: 2 }, 4095).distances.unwrap();
+    // The mean distance is about 2 log2 N - c, where c tends to 6.
+    let distances = stats(&Shape::Tree { arity: 2 }, 4095).distances.unwrap();
     let mean = distances.sum as f64 / distances.pairs as f64;
     assert!((mean - (24.0 - 6.0)).abs() < 0.05, "{mean}");
 }
 
 #[test]
-fn a_grid_is_as_square_as_it_goes() {
-    let columns = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 15, 16, 17].map(plain::columns);
+fn grid_is_nearly_square() {
+    let columns = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 15, 16, 17].map(deterministic::columns);
     assert_eq!(columns, [1, 2, 2, 2, 3, 3, 3, 3, 3, 4, 4, 4, 4, 5]);
     // Three columns: 0 1 2 / 3 4 5 / 6 7.
-    let edges: Vec<_> = made(&Shape::Grid, 8, 0)
+    let edges: Vec<_> = build_ok(&Shape::Grid, 8, 0)
         .edges()
         .map(|(a, b)| (a.0, b.0))
         .collect();
@@ -130,7 +130,7 @@ fn a_grid_is_as_square_as_it_goes() {
 }
 
 #[test]
-fn one_node_is_an_overlay_where_the_shape_allows_it() {
+fn single_node_is_accepted_and_zero_nodes_rejected() {
     let shapes = [
         Shape::Complete,
         Shape::Star { centre: NodeId(0) },
@@ -145,13 +145,13 @@ fn one_node_is_an_overlay_where_the_shape_allows_it() {
         file("0".to_owned()),
     ];
     for shape in shapes {
-        assert_eq!(facts(&shape, 1).to_string(), "0 links, degree 0", "{shape}");
-        assert_eq!(refused(&shape, 0), "an overlay has at least one node");
+        assert_eq!(stats(&shape, 1).to_string(), "0 links, degree 0", "{shape}");
+        assert_eq!(build_error(&shape, 0), "an overlay needs at least one node");
     }
 }
 
 #[test]
-fn what_cannot_be_is_refused_with_what_would_do() {
+fn invalid_parameters_are_rejected_with_suggestions() {
     let regular = |degree| Shape::RandomRegular { degree };
     let small_world = |k| Shape::SmallWorld {
         k,
@@ -161,127 +161,123 @@ fn what_cannot_be_is_refused_with_what_would_do() {
         (
             Shape::Hypercube,
             10,
-            "a hypercube has 2^k nodes, not 10: 8 or 16",
+            "a hypercube needs 2^k nodes, found 10; use 8 or 16",
         ),
         (
             Shape::Hypercube,
             u32::MAX,
-            "a hypercube has 2^k nodes, not 4294967295: 2147483648 or 4294967296",
+            "a hypercube needs 2^k nodes, found 4294967295; use 2147483648 or 4294967296",
         ),
         (
             Shape::Hypercube,
             1 << 31,
-            "about 33285996544 links are more than the 20000000 that fit: fewer nodes, fewer links each, or the complete \
-             graph, which takes no memory",
+            "about 33285996544 links exceed the limit of 20000000; use fewer nodes, a lower degree, or the \
+                complete graph, which needs no memory",
         ),
         (
             Shape::Line,
             20_000_002,
-            "about 20000001 links are more than the 20000000 that fit: fewer nodes, fewer links each, or the complete \
-             graph, which takes no memory",
+            "about 20000001 links exceed the limit of 20000000; use fewer nodes, a lower degree, or the complete \
+                graph, which needs no memory",
         ),
         (
             Shape::Tree { arity: 0 },
             8,
-            "a tree of arity 0 has no branches: 1 (a line), 2 (binary) or more",
+            "tree arity cannot be 0; use 1 (a line), 2 (binary) or more",
         ),
         (
             Shape::Ring,
             2,
-            "a ring has at least 3 nodes, not 2: a line would do",
+            "a ring needs at least 3 nodes, found 2; use a line instead",
         ),
         (
             Shape::Star { centre: NodeId(10) },
             10,
-            "the centre n10 is none of the nodes n0 to n9",
+            "the center n10 is not one of the nodes n0 to n9",
         ),
         (
             regular(3),
             5,
-            "a 3-regular graph of 5 nodes does not exist: degree × nodes must be even, as with 6 nodes",
+            "a 3-regular graph of 5 nodes does not exist: degree × nodes must be even; try 6 nodes",
         ),
         (
             regular(5),
             5,
-            "5 neighbours a node need at least 6 nodes, not 5",
+            "5 neighbors per node require at least 6 nodes, found 5",
         ),
-        (
-            regular(0),
-            5,
-            "in a graph of degree 0 nobody has a neighbour: 1 or more",
-        ),
+        (regular(0), 5, "the degree must be at least 1"),
         (
             small_world(3),
             9,
-            "a small world starts with k/2 neighbours on either side: k is even, not 3, as is 4",
+            "a small-world graph needs an even k (k/2 neighbors on each side), found 3; try 4",
         ),
         (
             small_world(0),
             9,
-            "in a small world with k = 0 nobody has a neighbour: 2 or more",
+            "a small-world graph needs k of at least 2",
         ),
         (
             small_world(4),
             4,
-            "4 neighbours a node need at least 5 nodes, not 4",
+            "4 neighbors per node require at least 5 nodes, found 4",
         ),
         (
             Shape::ScaleFree { m: 0 },
             9,
-            "with m = 0 a new node brings no link: 1 or more",
+            "m (the number of links per new node) must be at least 1",
         ),
         (
             Shape::ScaleFree { m: 9 },
             9,
-            "9 neighbours a node need at least 10 nodes, not 9",
+            "9 neighbors per node require at least 10 nodes, found 9",
         ),
         (
             Shape::ErdosRenyi {
                 p: probability("0.5"),
             },
             1_000_000,
-            "about 249999750000 links are more than the 20000000 that fit: fewer nodes, fewer links each, or the complete \
-             graph, which takes no memory",
+            "about 249999750000 links exceed the limit of 20000000; use fewer nodes, a lower degree, or the \
+                complete graph, which needs no memory",
         ),
     ] {
-        assert_eq!(refused(&shape, nodes), expected);
+        assert_eq!(build_error(&shape, nodes), expected);
     }
 }
 
 #[test]
-fn facts_read_well() {
-    let said = |shape, nodes| facts(&shape, nodes).to_string();
+fn stats_are_formatted_as_summary() {
+    let summary = |shape, nodes| stats(&shape, nodes).to_string();
     assert_eq!(
-        said(Shape::Ring, 10),
+        summary(Shape::Ring, 10),
         "10 links, degree 2, diameter 5, mean distance 2.78"
     );
     assert_eq!(
-        said(Shape::Line, 2),
+        summary(Shape::Line, 2),
         "1 link, degree 1, diameter 1, mean distance 1.00"
     );
     assert_eq!(
-        said(file("0 1\n2 3\n4".to_owned()), 5),
-        "2 links, degree 0 to 1, in 3 pieces"
+        summary(file("0 1\n2 3\n4".to_owned()), 5),
+        "2 links, degree 0 to 1, 3 connected components"
     );
     assert_eq!(
-        said(Shape::Complete, 1_000_000),
+        summary(Shape::Complete, 1_000_000),
         "499999500000 links, degree 999999, diameter 1, mean distance 1.00"
     );
-    assert_eq!(said(Shape::Ring, 100_000), "100000 links, degree 2");
+    assert_eq!(summary(Shape::Ring, 100_000), "100000 links, degree 2");
 }
 
-/// The search from every node against petgraph's.
+/// Compares the all-pairs breadth-first search with petgraph's Dijkstra.
 #[test]
 fn distances_agree_with_petgraph() {
     let shape = Shape::SmallWorld {
         k: 4,
         p: probability("0.2"),
     };
-    let overlay = made(&shape, 60, 5);
-    let web = to_petgraph(&overlay);
+    let overlay = build_ok(&shape, 60, 5);
+    let graph = to_petgraph(&overlay);
     let (mut sum, mut diameter) = (0, 0);
     for start in 0..60 {
-        for distance in dijkstra(&web, NodeIndex::new(start), None, |_| 1_u32).into_values() {
+        for distance in dijkstra(&graph, NodeIndex::new(start), None, |_| 1_u32).into_values() {
             sum += u64::from(distance);
             diameter = diameter.max(distance);
         }
@@ -294,13 +290,13 @@ fn degrees(overlay: &Overlay) -> impl Iterator<Item = u32> + '_ {
     (0..overlay.nodes()).map(|node| overlay.degree(NodeId(node)))
 }
 
-/// Every degree that can be, dense ones too; in one piece from degree 3 on.
+/// Covers every feasible degree, including dense graphs. Graphs of degree 3 or more must be connected.
 #[test]
 fn regular_graphs_are_regular() {
     for nodes in 2..=13_u32 {
         for degree in (1..nodes).filter(|degree| degree * nodes % 2 == 0) {
             for seed in 0..20 {
-                let overlay = made(&Shape::RandomRegular { degree }, nodes, seed);
+                let overlay = build_ok(&Shape::RandomRegular { degree }, nodes, seed);
                 assert!(
                     degrees(&overlay).all(|found| found == degree),
                     "{degree} of {nodes}"
@@ -312,20 +308,20 @@ fn regular_graphs_are_regular() {
             }
         }
     }
-    let large = made(&Shape::RandomRegular { degree: 4 }, 10_000, 1);
+    let large = build_ok(&Shape::RandomRegular { degree: 4 }, 10_000, 1);
     assert!(degrees(&large).all(|degree| degree == 4));
 }
 
-/// Triangles tell a biased draw: in the limit their mean is (d-1)³/6; at 50 nodes of degree 3 it is 1.387 (every pairing
-/// drawn anew until it is simple, 3,000 times), with a standard deviation of 1.15. At 6 nodes one graph in seven has
-/// none (K₃,₃, 10 of the 70).
+/// Uses triangle counts to detect sampling bias. The mean count tends to (d-1)³/6. For 50 nodes of degree 3, the mean
+/// is 1.387 and the standard deviation is 1.15, measured on 3,000 pairings with rejection sampling. For 6 nodes, one
+/// graph in seven has no triangle (K₃,₃, 10 of the 70).
 #[test]
 fn regular_graphs_are_equally_likely() {
     let triangles = |nodes, seed| {
-        let overlay = made(&Shape::RandomRegular { degree: 3 }, nodes, seed);
+        let overlay = build_ok(&Shape::RandomRegular { degree: 3 }, nodes, seed);
         let third = |(a, b)| {
-            let closes = |c: &NodeId| *c > b && overlay.place(b, *c).is_some();
-            overlay.neighbours(a).filter(closes).count()
+            let closes = |c: &NodeId| *c > b && overlay.neighbor_index(b, *c).is_some();
+            overlay.neighbors(a).filter(closes).count()
         };
         overlay.edges().map(third).sum::<usize>()
     };
@@ -335,7 +331,7 @@ fn regular_graphs_are_equally_likely() {
     assert!(total.abs_diff(2774) < 250, "{total} in 2000 graphs");
 }
 
-/// Within 4 standard deviations, over the seeds and for each pair.
+/// Link counts must be within 4 standard deviations of the mean, both in total and for each pair.
 #[test]
 fn erdos_renyi_links_each_pair_with_its_probability() {
     for (nodes, text, p) in [
@@ -348,7 +344,7 @@ fn erdos_renyi_links_each_pair_with_its_probability() {
             p: probability(text),
         };
         let links: usize = (0..seeds)
-            .map(|seed| made(&shape, nodes, seed).edges().count())
+            .map(|seed| build_ok(&shape, nodes, seed).edges().count())
             .sum();
         let pairs = f64::from(nodes) * f64::from(nodes - 1) / 2.0 * seeds as f64;
         let sigma = (pairs * p * (1.0 - p)).sqrt();
@@ -360,7 +356,7 @@ fn erdos_renyi_links_each_pair_with_its_probability() {
     };
     let mut linked = [[0_u32; 6]; 6];
     for seed in 0..2000 {
-        for (a, b) in made(&shape, 6, seed).edges() {
+        for (a, b) in build_ok(&shape, 6, seed).edges() {
             linked[a.index()][b.index()] += 1;
         }
     }
@@ -370,14 +366,14 @@ fn erdos_renyi_links_each_pair_with_its_probability() {
             assert!(count.abs_diff(600) < 82, "{a}: {row:?}");
         }
     }
-    let certain = |p| made(&Shape::ErdosRenyi { p }, 7, 3).edges().count();
+    let certain = |p| build_ok(&Shape::ErdosRenyi { p }, 7, 3).edges().count();
     assert_eq!(
         (certain(Probability::NEVER), certain(Probability::ALWAYS)),
         (0, 21)
     );
 }
 
-/// A seed's graphs of the growing models are contained in one another.
+/// In the growth models, a smaller graph is a subgraph of a larger one with the same seed.
 #[test]
 fn a_larger_graph_contains_the_smaller_one() {
     for shape in [
@@ -386,22 +382,22 @@ fn a_larger_graph_contains_the_smaller_one() {
         },
         Shape::ScaleFree { m: 2 },
     ] {
-        let (small, large) = (made(&shape, 40, 9), made(&shape, 50, 9));
+        let (small, large) = (build_ok(&shape, 40, 9), build_ok(&shape, 50, 9));
         let within = large.edges().filter(|(_, high)| high.0 < 40);
         assert!(small.edges().eq(within), "{shape}");
     }
 }
 
-/// Watts and Strogatz: kN/2 links, and nobody loses the k/2 that are its own to move. At p = 0 it is the lattice.
+/// A Watts–Strogatz graph has kN/2 links, and every node keeps at least k/2. With p = 0, it is the ring lattice.
 #[test]
-fn a_small_world_keeps_its_links() {
+fn small_world_preserves_link_count() {
     for (k, p) in [(2, "1"), (4, "0.1"), (6, "0.5"), (8, "1"), (98, "1")] {
         for seed in 0..10 {
             let shape = Shape::SmallWorld {
                 k,
                 p: probability(p),
             };
-            let overlay = made(&shape, 100, seed);
+            let overlay = build_ok(&shape, 100, seed);
             assert_eq!(degrees(&overlay).sum::<u32>(), 100 * k, "{shape}");
             assert!(degrees(&overlay).all(|degree| degree >= k / 2), "{shape}");
         }
@@ -410,51 +406,54 @@ fn a_small_world_keeps_its_links() {
         k: 4,
         p: Probability::NEVER,
     };
-    let overlay = made(&lattice, 10, 0);
+    let overlay = build_ok(&lattice, 10, 0);
     let expected = Overlay::from_edges(
         10,
         (0..10).flat_map(|i| [1, 2].map(|j| (NodeId(i), NodeId((i + j) % 10)))),
     );
     assert_eq!(overlay, expected);
-    // A tenth of the links moved: 1998, figure 2: distances fall at once.
+    // Rewiring 10% of the links sharply reduces the mean distance (Watts and Strogatz 1998, Figure 2).
     let far = |p| {
         let shape = Shape::SmallWorld {
             k: 10,
             p: probability(p),
         };
-        let distances = measure(&made(&shape, 1000, 1)).distances.unwrap();
+        let distances = measure(&build_ok(&shape, 1000, 1)).distances.unwrap();
         distances.sum as f64 / distances.pairs as f64
     };
     let (before, after) = (far("0"), far("0.1"));
     assert!(after / before < 0.1, "{after} of {before}");
 }
 
-/// Figure 1 moves p kN/2 links. Of those that are left in the lattice, the count says p.
+/// The procedure in Figure 1 of the paper rewires p kN/2 links on average. The test counts the links outside the
+/// lattice.
 #[test]
-fn a_small_world_moves_its_share_of_links() {
+fn small_world_rewires_expected_fraction() {
     let shape = Shape::SmallWorld {
         k: 6,
         p: probability("0.25"),
     };
     let mut moved = 0_u32;
     for seed in 0..20 {
-        for (a, b) in made(&shape, 1000, seed).edges() {
+        for (a, b) in build_ok(&shape, 1000, seed).edges() {
             let apart = (b.0 - a.0).min(1000 - (b.0 - a.0));
             moved += u32::from(apart > 3);
         }
     }
-    // 15,000, less the few that land within the lattice (under 1 in 100); sigma is 106.
+    // The expected count is 15,000, minus the links that are rewired into the lattice (under 1%). The standard
+    // deviation is 106.
     assert!((14_400..=15_430).contains(&moved), "{moved}");
 }
 
-/// Barabási and Albert: m(N-m) links, in one piece, every newcomer with m of its own; and the old are the rich.
+/// A Barabási–Albert graph is connected and has m(N-m) links. Every added node has degree at least m, and some nodes
+/// become hubs.
 #[test]
 fn a_scale_free_graph_has_its_links_and_hubs() {
     for m in [1, 2, 5] {
-        let overlay = made(&Shape::ScaleFree { m }, 2000, 4);
-        let facts = measure(&overlay);
+        let overlay = build_ok(&Shape::ScaleFree { m }, 2000, 4);
+        let stats = measure(&overlay);
         assert_eq!(
-            (facts.links, facts.components),
+            (stats.links, stats.components),
             (u64::from(m * (2000 - m)), 1)
         );
         assert!(
@@ -462,16 +461,17 @@ fn a_scale_free_graph_has_its_links_and_hubs() {
                 .skip(m as usize + 1)
                 .all(|degree| degree >= m)
         );
-        // In a graph of these degrees without preference, nobody would have a tenth of this.
-        assert!(facts.degree_max > 40, "{facts}");
+        // Without preferential attachment, the maximum degree would be far lower.
+        assert!(stats.degree_max > 40, "{stats}");
     }
-    // The share of nodes with degree k tends to 2m(m+1)/(k(k+1)(k+2)) (Bollobás et al. 2001): for m = 2, half have 2.
-    let overlay = made(&Shape::ScaleFree { m: 2 }, 20_000, 1);
+    // The fraction of nodes with degree k tends to 2m(m+1)/(k(k+1)(k+2)) (Bollobás et al. 2001). For m = 2, half of
+    // the nodes have degree 2.
+    let overlay = build_ok(&Shape::ScaleFree { m: 2 }, 20_000, 1);
     let least = degrees(&overlay).filter(|degree| *degree == 2).count();
     assert!((9_700..=10_300).contains(&least), "{least}");
     assert_eq!(
-        made(&Shape::ScaleFree { m: 4 }, 5, 0),
-        made(&Shape::Star { centre: NodeId(0) }, 5, 0)
+        build_ok(&Shape::ScaleFree { m: 4 }, 5, 0),
+        build_ok(&Shape::Star { centre: NodeId(0) }, 5, 0)
     );
 }
 
@@ -482,9 +482,9 @@ fn file(text: impl Into<String>) -> Shape {
     }
 }
 
-/// The edges of a file, as its nodes are numbered, and what was left out.
+/// Returns the edges of a file as node IDs, and the notes about ignored edges.
 fn edges_of(text: &str) -> (Vec<(u32, u32)>, Vec<String>) {
-    let file = read_file(text, None).unwrap_or_else(|why| panic!("{why}: {text}"));
+    let file = read_file(text, None).unwrap_or_else(|error| panic!("{error}: {text}"));
     let edges = file.overlay.edges().map(|(a, b)| (a.0, b.0));
     (edges.collect(), file.notes)
 }
@@ -496,32 +496,32 @@ fn edge_lists_are_read() {
     assert_eq!(edges, [(0, 1), (0, 2), (1, 2), (2, 3)]);
     assert_eq!(
         notes,
-        [
-            "an edge from a node to itself plays no part: 1",
-            "an edge that was there before plays no part: 0-2"
-        ]
+        ["ignored a self-loop: 1", "ignored a duplicate edge: 0-2"]
     );
     let few =
-        "it has 2 nodes, and `nodes` is 3: leave `nodes` out, and the file says how many there are";
+        "the file has 2 nodes, but `nodes` is 3: omit `nodes` to use the node count from the file";
     for (text, expected) in [
-        ("0 1\n1,", "line 2: an edge has two ends, as in `0 1`"),
+        (
+            "0 1\n1,",
+            "line 2: an edge needs two endpoints, as in `0 1`",
+        ),
         (
             "0 1 far",
-            "line 1: `far` after two nodes, expected a weight: a number or a time from 0 on",
+            "line 1: invalid weight `far`, expected a non-negative number or duration",
         ),
         (
             "0 1 \u{1b}[2J",
-            "line 1: `?[2J` after two nodes, expected a weight: a number or a time from 0 on",
+            "line 1: invalid weight `?[2J`, expected a non-negative number or duration",
         ),
         ("0 1", few),
     ] {
-        assert_eq!(refused(&file(text), 3), expected, "{text:?}");
+        assert_eq!(build_error(&file(text), 3), expected, "{text:?}");
     }
 }
 
-/// `a` and `b` are names of nodes as well as of columns.
+/// `a` and `b` can be node names as well as column names.
 #[test]
-fn a_head_is_one_whose_names_never_return() {
+fn first_row_is_header_only_if_names_do_not_recur() {
     let triangle = [(0, 1), (0, 2), (1, 2)];
     for text in [
         "a b\nb c\na c\n",
@@ -534,7 +534,7 @@ fn a_head_is_one_whose_names_never_return() {
     ] {
         assert_eq!(edges_of(text), (triangle.to_vec(), vec![]), "{text}");
     }
-    let ms = Span::from_millis;
+    let ms = SimDuration::from_millis;
     for (text, length) in [
         ("1 2 {'latency': '3ms'}", 3),
         ("from,to,rtt_ms\n1,2,10", 5),
@@ -542,39 +542,47 @@ fn a_head_is_one_whose_names_never_return() {
     ] {
         let file = read_file(text, None).unwrap();
         assert_eq!(
-            file.lengths(None)[&(NodeId(0), NodeId(1))],
+            file.latencies(None)[&(NodeId(0), NodeId(1))],
             ms(length),
             "{text}"
         );
     }
 }
 
-/// As people have them: names and any numbers, weights that are times or that are told what they are, directions.
+/// Covers named and arbitrarily numbered nodes, weights with and without units, and directed graphs.
 #[test]
-fn files_of_all_kinds_say_the_same() {
-    let ms = Span::from_millis;
+fn all_file_formats_produce_same_graph() {
+    let ms = SimDuration::from_millis;
     let table = "source,target,latency_ms\n10,20,3\n20,30,12\n";
     let roads = "Oslo Bergen 3\nBergen Stavanger 12\n";
     let dot = "strict graph g { // a line\n node [shape=box]; a -- b [latency=\"3ms\"]; b -- c [label=x, delay_ms=12] }";
     let gml = "Creator \"x\" graph [ node [ id 1 label \"a\" ] node [ id 2 ] node [ id 3 ] \
                edge [ source 1 target 2 value 3 ] edge [ source 2 target 3 value 12 graphics [ w 1 ] ] ]";
     for text in [table, roads, dot, gml] {
-        let file = read_file(text, Some(3)).unwrap_or_else(|why| panic!("{why}: {text}"));
+        let file = read_file(text, Some(3)).unwrap_or_else(|error| panic!("{error}: {text}"));
         let edges: Vec<_> = file.overlay.edges().map(|(a, b)| (a.0, b.0)).collect();
         assert_eq!(edges, [(0, 1), (1, 2)], "{text}");
-        let lengths = file.lengths(Some(ms(1)));
+        let lengths = file.latencies(Some(ms(1)));
         let of = |a, b| lengths.get(&(NodeId(a), NodeId(b))).copied();
         assert_eq!([of(0, 1), of(2, 1)], [Some(ms(3)), Some(ms(12))], "{text}");
     }
     let digraph = read_file("digraph { a -> b -> c; subgraph s { d } }", None).unwrap();
-    let place = |a, b| digraph.overlay.place(NodeId(a), NodeId(b)).is_some();
-    assert_eq!([place(0, 1), place(1, 0), place(1, 2)], [true, false, true]);
+    let has_arc = |a, b| {
+        digraph
+            .overlay
+            .neighbor_index(NodeId(a), NodeId(b))
+            .is_some()
+    };
+    assert_eq!(
+        [has_arc(0, 1), has_arc(1, 0), has_arc(1, 2)],
+        [true, false, true]
+    );
     assert_eq!(digraph.overlay.nodes(), 4);
     let open = read_file("graph { a -- b", None).unwrap_err().to_string();
-    assert_eq!(open, "line 1: the graph has no end, expected `}`");
+    assert_eq!(open, "line 1: unterminated graph, expected `}`");
 }
 
-/// A document with these nodes and edges.
+/// Returns a GraphML file shape with the given nodes and edges.
 fn graphml(inside: &str) -> Shape {
     file(format!(
         "<?xml version=\"1.0\"?>\n<graphml xmlns=\"http://graphml.graphdrawing.org/xmlns\">\n<key id=\"d0\" for=\"node\"/>\n\
@@ -585,7 +593,7 @@ fn graphml(inside: &str) -> Shape {
 #[test]
 fn graphml_is_read() {
     let edges = |inside| -> Vec<(u32, u32)> {
-        let overlay = made(&graphml(inside), 3, 0);
+        let overlay = build_ok(&graphml(inside), 3, 0);
         overlay.edges().map(|(a, b)| (a.0, b.0)).collect()
     };
     let by_number = "<node id=\"n2\"/><node id=\"n0\"/><node id=\"n1\"><data key=\"d0\">x</data></node>\n\
@@ -598,15 +606,15 @@ fn graphml_is_read() {
     for (inside, expected) in [
         (
             "<node id=\"0\"/>".to_owned(),
-            "it has 1 node, and `nodes` is 3: leave `nodes` out, and the file says how many there are",
+            "the file has 1 node, but `nodes` is 3: omit `nodes` to use the node count from the file",
         ),
         (
             format!("{three}<node id=\"1\"/>"),
-            "line 6: the node `1` for the second time",
+            "line 6: duplicate node `1`",
         ),
         (
             format!("{three}<edge source=\"0\"/>"),
-            "line 6: `<edge>` without `target`",
+            "line 6: `<edge>` is missing the `target` attribute",
         ),
         (
             format!("{three}<edge source=\"0\" target=\"n1\"/>"),
@@ -614,48 +622,48 @@ fn graphml_is_read() {
         ),
         (
             format!("{three}<hyperedge/>"),
-            "line 6: a `<hyperedge>`, expected links of two nodes: `<edge>`",
+            "line 6: `<hyperedge>` is not supported; use `<edge>`",
         ),
         (
             format!("{three}<graph/>"),
-            "line 6: a second `<graph>`, expected one",
+            "line 6: more than one `<graph>` element",
         ),
         (
             format!("{three}<edge"),
-            "line 7: no well-formed XML: invalid name token",
+            "line 7: malformed XML: invalid name token",
         ),
     ] {
-        assert_eq!(refused(&graphml(&inside), 3), expected);
+        assert_eq!(build_error(&graphml(&inside), 3), expected);
     }
     for (text, expected) in [
-        ("<graphml/>", "line 1: no `<graph>` in it, expected one"),
+        ("<graphml/>", "line 1: missing `<graph>` element"),
         ("\n<gexf/>", "line 2: `<gexf>`, expected `<graphml>`"),
         (
             "<!DOCTYPE x []><x/>",
-            "line 1: no well-formed XML: XML with DTD detected",
+            "line 1: malformed XML: XML with DTD detected",
         ),
     ] {
-        assert_eq!(refused(&file(text.to_owned()), 3), expected);
+        assert_eq!(build_error(&file(text.to_owned()), 3), expected);
     }
     let deep = format!("{}{}", "<a>".repeat(200_000), "</a>".repeat(200_000));
     assert_eq!(
-        refused(&file(deep), 3),
+        build_error(&file(deep), 3),
         "line 1: `<a>`, expected `<graphml>`"
     );
 }
 
-/// The edges, in order, in 64 bits.
+/// Returns a 64-bit hash of the node count and the ordered edges.
 fn digest(overlay: &Overlay) -> u64 {
-    let mut fold = Fold::default();
-    fold.word(u64::from(overlay.nodes()));
+    let mut hasher = StableHasher::default();
+    hasher.write_word(u64::from(overlay.nodes()));
     for (a, b) in overlay.edges() {
-        fold.word(u64::from(a.0) << 32 | u64::from(b.0));
+        hasher.write_word(u64::from(a.0) << 32 | u64::from(b.0));
     }
-    fold.digest()
+    hasher.finish()
 }
 
-/// Every shape in two or three sizes, the random ones under two seeds.
-fn catalogue() -> Vec<(Shape, u32, u64)> {
+/// Returns every shape in up to three sizes, with two seeds for each random shape.
+fn golden_cases() -> Vec<(Shape, u32, u64)> {
     let p = probability;
     let list = "0 1\n1 2\n2 0\n3 1\n".to_owned();
     let plain = [
@@ -702,12 +710,12 @@ fn catalogue() -> Vec<(Shape, u32, u64)> {
     all
 }
 
-/// A change of one of these is a change of the model: raise its version.
+/// A changed digest means that the simulation model changed, so the model version must be incremented.
 #[test]
-fn generated_overlays_are_the_golden_ones() {
+fn generated_overlays_match_golden_digests() {
     let mut table = String::new();
-    for (shape, nodes, seed) in catalogue() {
-        let overlay = made(&shape, nodes, seed);
+    for (shape, nodes, seed) in golden_cases() {
+        let overlay = build_ok(&shape, nodes, seed);
         let (links, digest) = (overlay.edges().count(), digest(&overlay));
         let of_seed = if shape.is_random() {
             format!(" seed {seed}")
@@ -724,8 +732,8 @@ fn generated_overlays_are_the_golden_ones() {
 }
 
 /// Concatenates `piece(0)` to `piece(count - 1)`.
-fn repeated(count: usize, piece: impl Fn(usize) -> String) -> String {
-    (0..count).map(piece).collect()
+fn repeated(count: usize, fragment: impl Fn(usize) -> String) -> String {
+    (0..count).map(fragment).collect()
 }
 
 fn file_error(text: &str) -> String {

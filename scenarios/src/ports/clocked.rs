@@ -1,17 +1,17 @@
-//! Multicasts whose casts and deliveries bear the stamps of a clock, as scenarios see them.
+//! Scenario bindings for multicast with clock timestamps on sends and deliveries.
 
 use abstractions::clock::property::{askable, checker};
 use abstractions::clock::{AnyTime, Clocked};
-use abstractions::multicast::{BestEffort, Cast, Multicast};
+use abstractions::multicast::{BestEffort, Broadcast, Multicast};
 use sim_core::kernel::text::Text;
 
 use super::judges;
-use crate::family::{Family, Judge};
 use crate::format::{Fields, Variation};
+use crate::port_spec::{PortSpec, PropertySpec};
 
 type Unclocked = Multicast<Text, BestEffort>;
 
-impl Family for Clocked<Text, AnyTime, BestEffort> {
+impl PortSpec for Clocked<Text, AnyTime, BestEffort> {
     const OPERATIONS: &'static [&'static str] = Unclocked::OPERATIONS;
     const SAMPLE_OPERATIONS: &'static [Variation] = Unclocked::SAMPLE_OPERATIONS;
     const BETWEEN_PROCESSES: &'static [&'static str] = &[
@@ -21,15 +21,15 @@ impl Family for Clocked<Text, AnyTime, BestEffort> {
         "consistency",
     ];
 
-    fn read(operation: &mut Fields<'_>) -> Option<Cast<Text>> {
+    fn read(operation: &mut Fields<'_>) -> Option<Broadcast<Text>> {
         Unclocked::read(operation)
     }
 
-    fn again(request: &Cast<Text>, n: u64) -> Cast<Text> {
+    fn again(request: &Broadcast<Text>, n: u64) -> Broadcast<Text> {
         Unclocked::again(request, n)
     }
 
-    fn properties() -> Vec<Judge<Self>> {
+    fn properties() -> Vec<PropertySpec<Self>> {
         judges(askable::<BestEffort>(), |name, overlay| {
             checker(name, overlay.nodes())
         })

@@ -1,4 +1,4 @@
-//! Consensus on texts and on bits, as scenarios see it.
+//! Scenario bindings for consensus on strings and binary consensus.
 
 use abstractions::consensus::property::{Measures, Promises, askable, checker};
 use abstractions::consensus::{Bit, Consensus, Propose, Randomized, Uniform};
@@ -6,25 +6,25 @@ use sim_core::kernel::port::Payload;
 use sim_core::kernel::text::Text;
 
 use super::{is_promised, judges};
-use crate::family::{Family, Judge, Observer};
 use crate::format::{Fields, Variation, one_of, text};
+use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
-const VALUE: &str = "what to decide";
+const VALUE: &str = "Value to propose";
 
-fn properties<V: Payload, G: Promises>() -> Vec<Judge<Consensus<V, G>>> {
+fn properties<V: Payload, G: Promises>() -> Vec<PropertySpec<Consensus<V, G>>> {
     judges(askable::<G>(), |name, overlay| {
         checker(name, overlay.nodes())
     })
 }
 
-fn observers<V: Payload, G: Promises>() -> Vec<Observer<Consensus<V, G>>> {
-    vec![Observer {
+fn observers<V: Payload, G: Promises>() -> Vec<MetricSpec<Consensus<V, G>>> {
+    vec![MetricSpec {
         metrics: Measures::METRICS,
         observer: |_, _| Box::new(Measures::default()),
     }]
 }
 
-impl Family for Consensus<Text, Uniform> {
+impl PortSpec for Consensus<Text, Uniform> {
     const OPERATIONS: &'static [&'static str] = &["Propose"];
     const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&[r#"Propose("extra {n}")"#])];
     const BETWEEN_PROCESSES: &'static [&'static str] = &["agreement", "uniform_agreement"];
@@ -38,7 +38,7 @@ impl Family for Consensus<Text, Uniform> {
         Some(Propose(Text::from(value.as_str())))
     }
 
-    fn properties() -> Vec<Judge<Self>> {
+    fn properties() -> Vec<PropertySpec<Self>> {
         properties()
     }
 
@@ -46,12 +46,12 @@ impl Family for Consensus<Text, Uniform> {
         is_promised(property, Uniform::PROMISED, askable::<Uniform>())
     }
 
-    fn observers() -> Vec<Observer<Self>> {
+    fn observers() -> Vec<MetricSpec<Self>> {
         observers()
     }
 }
 
-impl Family for Consensus<Bit, Randomized> {
+impl PortSpec for Consensus<Bit, Randomized> {
     const OPERATIONS: &'static [&'static str] = &["Propose"];
     const SAMPLE_OPERATIONS: &'static [Variation] =
         &[Variation::of(&["Propose(Zero)", "Propose(One)"])];
@@ -66,7 +66,7 @@ impl Family for Consensus<Bit, Randomized> {
         Some(Propose(operation.field("value", bit, VALUE)))
     }
 
-    fn properties() -> Vec<Judge<Self>> {
+    fn properties() -> Vec<PropertySpec<Self>> {
         properties()
     }
 
@@ -74,7 +74,7 @@ impl Family for Consensus<Bit, Randomized> {
         is_promised(property, Randomized::PROMISED, askable::<Randomized>())
     }
 
-    fn observers() -> Vec<Observer<Self>> {
+    fn observers() -> Vec<MetricSpec<Self>> {
         observers()
     }
 }

@@ -1,21 +1,21 @@
-//! Failure detectors, as scenarios see them. Nobody asks them for anything: a workload has no operations.
+//! Scenario bindings for failure detectors. They accept no requests, so there are no workload operations.
 
 use abstractions::detector::Detector;
-use abstractions::detector::property::{Promises, Quality, askable, checker};
+use abstractions::detector::property::{DetectorMetrics, Promises, askable, checker};
 use sim_core::kernel::either::Never;
 
 use super::{is_promised, judges};
-use crate::family::{Family, Judge, Observer};
 use crate::format::Fields;
+use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
-impl<G: Promises> Family for Detector<G> {
+impl<G: Promises> PortSpec for Detector<G> {
     const OPERATIONS: &'static [&'static str] = &[];
 
     fn read(_: &mut Fields<'_>) -> Option<Never> {
         None
     }
 
-    fn properties() -> Vec<Judge<Self>> {
+    fn properties() -> Vec<PropertySpec<Self>> {
         judges(askable::<G>(), |name, overlay| {
             checker(name, overlay.nodes())
         })
@@ -25,10 +25,10 @@ impl<G: Promises> Family for Detector<G> {
         is_promised(property, G::PROMISED, askable::<G>())
     }
 
-    fn observers() -> Vec<Observer<Self>> {
-        vec![Observer {
-            metrics: Quality::METRICS,
-            observer: |_, _| Box::new(Quality::default()),
+    fn observers() -> Vec<MetricSpec<Self>> {
+        vec![MetricSpec {
+            metrics: DetectorMetrics::METRICS,
+            observer: |_, _| Box::new(DetectorMetrics::default()),
         }]
     }
 }

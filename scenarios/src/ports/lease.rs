@@ -1,26 +1,26 @@
-//! Leases, as scenarios see them.
+//! Scenario bindings for leases.
 
 use abstractions::lease::property::{ASKABLE, checker};
-use abstractions::lease::{Demand, Lease};
+use abstractions::lease::{Lease, Request};
 
 use super::judges;
-use crate::family::{Family, Judge};
 use crate::format::{Fields, Variation};
+use crate::port_spec::{PortSpec, PropertySpec};
 
-impl Family for Lease {
+impl PortSpec for Lease {
     const OPERATIONS: &'static [&'static str] = &["Acquire", "Release"];
     const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&["Acquire", "Release"])];
     const BETWEEN_PROCESSES: &'static [&'static str] = &["mutual_exclusion"];
 
-    fn read(operation: &mut Fields<'_>) -> Option<Demand> {
+    fn read(operation: &mut Fields<'_>) -> Option<Request> {
         match operation.name() {
-            "Acquire" => Some(Demand::Acquire),
-            "Release" => Some(Demand::Release),
+            "Acquire" => Some(Request::Acquire),
+            "Release" => Some(Request::Release),
             _ => None,
         }
     }
 
-    fn properties() -> Vec<Judge<Self>> {
+    fn properties() -> Vec<PropertySpec<Self>> {
         judges(ASKABLE.iter().copied(), |name, _| checker(name))
     }
 }

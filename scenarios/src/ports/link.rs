@@ -1,14 +1,14 @@
-//! Links that carry texts, as scenarios see them.
+//! Scenario bindings for links that carry strings.
 
 use abstractions::link::property::{Promises, askable, checker};
 use sim_core::kernel::port::{Group, Link, Transmit};
 use sim_core::kernel::text::Text;
 
 use super::{is_promised, judges};
-use crate::family::{Family, Judge};
 use crate::format::{Fields, Variation, node, text};
+use crate::port_spec::{PortSpec, PropertySpec};
 
-impl<Q: Promises> Family for Link<Text, Q> {
+impl<Q: Promises> PortSpec for Link<Text, Q> {
     const OPERATIONS: &'static [&'static str] = &["Send", "SendToAll"];
     const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&[
         r#"Send({node}, "extra {n}")"#,
@@ -19,11 +19,11 @@ impl<Q: Promises> Family for Link<Text, Q> {
     fn read(operation: &mut Fields<'_>) -> Option<Transmit<Text>> {
         operation.positional();
         let to = match operation.name() {
-            "Send" => Group::One(operation.field("to", node(), "the receiver")),
+            "Send" => Group::One(operation.field("to", node(), "Destination node")),
             "SendToAll" => Group::All,
             _ => return None,
         };
-        let msg = operation.field("message", text(), "what it is to receive");
+        let msg = operation.field("message", text(), "Message payload");
         Some(Transmit {
             to,
             msg: Text::from(msg.as_str()),
@@ -35,7 +35,7 @@ impl<Q: Promises> Family for Link<Text, Q> {
         Transmit { to: *to, msg }
     }
 
-    fn properties() -> Vec<Judge<Self>> {
+    fn properties() -> Vec<PropertySpec<Self>> {
         judges(askable::<Q>(), checker)
     }
 

@@ -1,4 +1,4 @@
-//! The ports of the shipped protocols, as scenarios see them: what can be asked, judged and measured there.
+//! Scenario bindings for the built-in ports: their operations, properties and metrics.
 
 mod atomic_commit;
 mod clocked;
@@ -17,27 +17,35 @@ mod saga;
 
 use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::port::Port;
-use sim_core::kernel::property::{About, Property};
+use sim_core::kernel::property::{Property, PropertyInfo};
 
-use crate::family::Judge;
+use crate::port_spec::PropertySpec;
 pub use messaging::body;
 pub use publish_subscribe::conditions;
 pub use rpc::Services;
 
-/// Is the property `name` promised, or can it only be asked for? What belongs to every port is promised, too.
-fn is_promised(name: &str, promised: &[About], mut askable: impl Iterator<Item = About>) -> bool {
+/// Returns whether the property `name` is guaranteed rather than only assertable. Properties common to all ports are
+/// guaranteed.
+fn is_promised(
+    name: &str,
+    promised: &[PropertyInfo],
+    mut askable: impl Iterator<Item = PropertyInfo>,
+) -> bool {
     promised.iter().any(|about| about.name == name) || !askable.any(|about| about.name == name)
 }
 
-/// Finds the checker of a property by its name.
+/// A function that creates a property's checker by name.
 type ByName<P> = fn(&str, &Overlay) -> Option<Box<dyn Property<P>>>;
 
-/// The properties `all`, as far as they go by a function that finds their checkers by name.
-fn judges<P: Port>(all: impl Iterator<Item = About>, checker: ByName<P>) -> Vec<Judge<P>> {
-    let judge = |about: About| Judge {
+/// Returns the specs for the properties in `all`, using a function that creates their checkers by name.
+fn judges<P: Port>(
+    all: impl Iterator<Item = PropertyInfo>,
+    checker: ByName<P>,
+) -> Vec<PropertySpec<P>> {
+    let judge = |about: PropertyInfo| PropertySpec {
         about,
         checker: Box::new(move |overlay| {
-            checker(about.name, overlay).expect("what can be asked is judged")
+            checker(about.name, overlay).expect("every listed property has a checker")
         }),
     };
     all.map(judge).collect()

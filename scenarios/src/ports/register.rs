@@ -1,49 +1,49 @@
-//! Replicated registers of texts, as scenarios see them.
+//! Scenario bindings for replicated string registers.
 
 use abstractions::register::property::{Measures, Promises, askable, checker};
-use abstractions::register::{Operation, Register};
+use abstractions::register::{Register, RegisterOperation};
 use sim_core::kernel::text::Text;
 
 use super::{is_promised, judges};
-use crate::family::{Family, Judge, Observer};
 use crate::format::{Fields, Variation, text};
+use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
-impl<G: Promises> Family for Register<Text, G> {
+impl<G: Promises> PortSpec for Register<Text, G> {
     const OPERATIONS: &'static [&'static str] = &["Write", "Read"];
     const SAMPLE_OPERATIONS: &'static [Variation] =
         &[Variation::of(&[r#"Write("extra {n}")"#, "Read"])];
     const BETWEEN_PROCESSES: &'static [&'static str] = &["linearizability", "read_order"];
 
-    fn read(operation: &mut Fields<'_>) -> Option<Operation<Text>> {
+    fn read(operation: &mut Fields<'_>) -> Option<RegisterOperation<Text>> {
         match operation.name() {
             "Write" => {
                 operation.positional();
-                let value = operation.field("value", text(), "what to store");
-                Some(Operation::Write(Text::from(value.as_str())))
+                let value = operation.field("value", text(), "Value to write");
+                Some(RegisterOperation::Write(Text::from(value.as_str())))
             }
-            "Read" => Some(Operation::Read),
+            "Read" => Some(RegisterOperation::Read),
             _ => None,
         }
     }
 
-    fn again(operation: &Operation<Text>, n: u64) -> Operation<Text> {
+    fn again(operation: &RegisterOperation<Text>, n: u64) -> RegisterOperation<Text> {
         match operation {
-            Operation::Write(value) => {
+            RegisterOperation::Write(value) => {
                 let value = format!("{} {}", value.as_str(), n + 1);
-                Operation::Write(Text::from(value.as_str()))
+                RegisterOperation::Write(Text::from(value.as_str()))
             }
-            Operation::Read => Operation::Read,
+            RegisterOperation::Read => RegisterOperation::Read,
         }
     }
 
-    fn properties() -> Vec<Judge<Self>> {
+    fn properties() -> Vec<PropertySpec<Self>> {
         judges(askable::<G>(), |name, overlay| {
             checker(name, overlay.nodes())
         })
     }
 
-    fn observers() -> Vec<Observer<Self>> {
-        vec![Observer {
+    fn observers() -> Vec<MetricSpec<Self>> {
+        vec![MetricSpec {
             metrics: Measures::<Text>::METRICS,
             observer: |_, _| Box::new(Measures::<Text>::new()),
         }]

@@ -1,56 +1,60 @@
-//! Replicated logs of texts, as scenarios see them.
+//! Scenario bindings for replicated logs of strings.
 
 use abstractions::replicated_log::property::{ASKABLE, Measures, checker};
-use abstractions::replicated_log::{Demand, ReplicatedLog};
+use abstractions::replicated_log::{LogRequest, ReplicatedLog};
 use sim_core::kernel::text::Text;
 
 use super::judges;
-use crate::family::{Family, Judge, Observer};
 use crate::format::{Fields, Variation, node, text};
+use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
-impl Family for ReplicatedLog<Text> {
+impl PortSpec for ReplicatedLog<Text> {
     const OPERATIONS: &'static [&'static str] = &["Append", "Compact", "Add", "Remove"];
     const SAMPLE_OPERATIONS: &'static [Variation] =
         &[Variation::of(&[r#"Append("extra {n}")"#, "Compact"])];
     const BETWEEN_PROCESSES: &'static [&'static str] = &["log_agreement", "single_leader"];
 
-    fn read(operation: &mut Fields<'_>) -> Option<Demand<Text>> {
+    fn read(operation: &mut Fields<'_>) -> Option<LogRequest<Text>> {
         operation.positional();
         match operation.name() {
             "Append" => {
-                let command = operation.field("command", text(), "what to append");
-                Some(Demand::Append(Text::from(command.as_str())))
+                let command = operation.field("command", text(), "Entry to append");
+                Some(LogRequest::Append(Text::from(command.as_str())))
             }
-            "Compact" => Some(Demand::Compact {
-                upto: u64::MAX,
+            "Compact" => Some(LogRequest::Compact {
+                last_index: u64::MAX,
                 state: Vec::new(),
             }),
-            "Add" => Some(Demand::Add(operation.field("node", node(), "who joins"))),
-            "Remove" => Some(Demand::Remove(operation.field(
+            "Add" => Some(LogRequest::Add(operation.field(
                 "node",
                 node(),
-                "who leaves",
+                "Node to add",
+            ))),
+            "Remove" => Some(LogRequest::Remove(operation.field(
+                "node",
+                node(),
+                "Node to remove",
             ))),
             _ => None,
         }
     }
 
-    fn again(demand: &Demand<Text>, n: u64) -> Demand<Text> {
+    fn again(demand: &LogRequest<Text>, n: u64) -> LogRequest<Text> {
         match demand {
-            Demand::Append(command) => {
+            LogRequest::Append(command) => {
                 let command = format!("{} {}", command.as_str(), n + 1);
-                Demand::Append(Text::from(command.as_str()))
+                LogRequest::Append(Text::from(command.as_str()))
             }
             other => other.clone(),
         }
     }
 
-    fn properties() -> Vec<Judge<Self>> {
+    fn properties() -> Vec<PropertySpec<Self>> {
         judges(ASKABLE.iter().copied(), |name, _| checker(name))
     }
 
-    fn observers() -> Vec<Observer<Self>> {
-        vec![Observer {
+    fn observers() -> Vec<MetricSpec<Self>> {
+        vec![MetricSpec {
             metrics: Measures::<Text>::METRICS,
             observer: |_, _| Box::new(Measures::<Text>::new()),
         }]

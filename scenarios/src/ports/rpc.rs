@@ -1,23 +1,23 @@
-//! Remote calls, as scenarios see them.
+//! Scenario bindings for remote procedure calls.
 
-use abstractions::rpc::property::{ASKABLE, Availability, Effort, Latency, checker};
+use abstractions::rpc::property::{ASKABLE, Availability, CallMetrics, Latency, checker};
 use abstractions::rpc::{
-    Bank, BankRequest, Both, Call, Counter, CounterRequest, Fenced, FencedRequest, KeyValue,
-    KeyValueRequest, Rpc, Service,
+    Bank, BankRequest, Call, Combined, Counter, CounterRequest, FencedRegister, FencedRequest,
+    KeyValue, KeyValueRequest, Rpc, Service,
 };
 use sim_core::kernel::either::{Either, Never};
 use sim_core::kernel::text::Text;
 
 use super::judges;
-use crate::family::{Family, Judge, Observer};
 use crate::format::{Fields, Variation, built, flag, signed, text, time, whole};
+use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
-/// All services that come with Stormglass, on every server.
-pub type Services = Both<Counter, Both<KeyValue, Both<Bank, Fenced>>>;
+/// The built-in services, all of which run on every server.
+pub type Services = Combined<Counter, Combined<KeyValue, Combined<Bank, FencedRegister>>>;
 
 type Request = <Services as Service>::Request;
 
-/// What may be called.
+/// The names of the available calls.
 const CALLS: [&str; 12] = [
     "Add",
     "Read",
@@ -54,10 +54,10 @@ fn string(f: &mut Fields<'_>, name: &'static str, doc: &'static str) -> Text {
 }
 
 fn call(f: &mut Fields<'_>) -> Request {
-    const KEY: &str = "which register";
-    const VALUE: &str = "what to put there";
-    const ACCOUNT: &str = "which account";
-    const AMOUNT: &str = "how much";
+    const KEY: &str = "Key of the register";
+    const VALUE: &str = "Value to store";
+    const ACCOUNT: &str = "Account name";
+    const AMOUNT: &str = "Amount of money";
     let amount = |f: &mut Fields<'_>, name, doc| f.field(name, whole(0..=1 << 62), doc);
     if !matches!(f.name(), "Guarded" | "CompareAndSet") {
         f.positional();
@@ -65,7 +65,7 @@ fn call(f: &mut Fields<'_>) -> Request {
     match f.name() {
         "Add" => {
             let by = signed(i32::MIN..=i32::MAX);
-            let by = f.optional("by", by, "what to add; 1, if it is not written");
+            let by = f.optional("by", by, "Amount to add. Default: 1.");
             counter(CounterRequest::Add(by.unwrap_or(1).into()))
         }
         "Get" => key_value(KeyValueRequest::Get(string(f, "key", KEY))),
@@ -75,7 +75,7 @@ fn call(f: &mut Fields<'_>) -> Request {
         )),
         "CompareAndSet" => key_value(KeyValueRequest::CompareAndSet {
             key: string(f, "key", KEY),
-            version: amount(f, "version", "the version that it must have"),
+            version: amount(f, "version", "Expected version"),
             value: string(f, "value", VALUE),
         }),
         "Update" => key_value(KeyValueRequest::Update(
@@ -91,22 +91,22 @@ fn call(f: &mut Fields<'_>) -> Request {
             amount(f, "amount", AMOUNT),
         )),
         "Transfer" => bank(BankRequest::Transfer(
-            string(f, "from", "the account that pays"),
-            string(f, "to", "the account that is paid"),
+            string(f, "from", "Account to debit"),
+            string(f, "to", "Account to credit"),
             amount(f, "amount", AMOUNT),
         )),
         "Balance" => bank(BankRequest::Balance(string(f, "account", ACCOUNT))),
         "Guarded" => fenced(FencedRequest::Guarded {
-            value: string(f, "value", "what to write under a lease"),
+            value: string(f, "value", "Value to write while holding the lease"),
             term: f.field(
                 "term",
                 time(),
-                "how long the lease lasts, on the server's clock",
+                "Lease duration, measured on the server's clock",
             ),
             fenced: f.field(
                 "fenced",
                 flag().or(true),
-                "the store refuses tokens of overtaken leases",
+                "Whether the store rejects stale fencing tokens",
             ),
         }),
         "Look" => fenced(FencedRequest::Look),
@@ -114,7 +114,7 @@ fn call(f: &mut Fields<'_>) -> Request {
     }
 }
 
-/// The same with a value of its own, where a service keeps values.
+/// Returns the request with a value that is unique to repetition `n`, if the request stores a value.
 fn numbered(request: &Request, n: u64) -> Request {
     let next = |value: &Text| Text::from(format!("{} {}", value.as_str(), n + 1).as_str());
     match request.clone() {
@@ -137,7 +137,7 @@ fn numbered(request: &Request, n: u64) -> Request {
     }
 }
 
-impl Family for Rpc<Services> {
+impl PortSpec for Rpc<Services> {
     const OPERATIONS: &'static [&'static str] = &["Call"];
     const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&[
         "Call(Add)",
@@ -165,7 +165,7 @@ impl Family for Rpc<Services> {
             return None;
         }
         operation.positional();
-        let request = operation.field("request", built(&CALLS, call), "what is called");
+        let request = operation.field("request", built(&CALLS, call), "Procedure to call");
         Some(Either::Left(Call(request)))
     }
 
@@ -176,23 +176,23 @@ impl Family for Rpc<Services> {
         }
     }
 
-    fn properties() -> Vec<Judge<Self>> {
+    fn properties() -> Vec<PropertySpec<Self>> {
         judges(ASKABLE.iter().copied(), |name, overlay| {
             checker(name, overlay.nodes())
         })
     }
 
-    fn observers() -> Vec<Observer<Self>> {
+    fn observers() -> Vec<MetricSpec<Self>> {
         vec![
-            Observer {
-                metrics: Effort::METRICS,
-                observer: |_, _| Box::new(Effort::new()),
+            MetricSpec {
+                metrics: CallMetrics::METRICS,
+                observer: |_, _| Box::new(CallMetrics::new()),
             },
-            Observer {
+            MetricSpec {
                 metrics: Latency::<Services>::METRICS,
                 observer: |_, _| Box::new(Latency::<Services>::new()),
             },
-            Observer {
+            MetricSpec {
                 metrics: Availability::METRICS,
                 observer: |_, _| Box::new(Availability::default()),
             },

@@ -1,15 +1,15 @@
-//! Sagas, as scenarios see them.
+//! Scenario bindings for sagas.
 
 use abstractions::saga::property::{ASKABLE, Measures, checker};
-use abstractions::saga::{Begin, Cluster, of_cluster};
+use abstractions::saga::{Begin, SagaCluster, adapt_to_cluster};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::port::Req;
 
 use super::judges;
-use crate::family::{Family, Judge, Observer};
 use crate::format::{Fields, Variation};
+use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
-impl Family for Cluster {
+impl PortSpec for SagaCluster {
     const OPERATIONS: &'static [&'static str] = &["Begin"];
     const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&["Begin"])];
 
@@ -17,21 +17,21 @@ impl Family for Cluster {
         (operation.name() == "Begin").then_some(Either::Left(Begin))
     }
 
-    fn properties() -> Vec<Judge<Self>> {
+    fn properties() -> Vec<PropertySpec<Self>> {
         judges(ASKABLE.iter().copied(), |name, _| {
-            checker(name).map(of_cluster)
+            checker(name).map(adapt_to_cluster)
         })
     }
 
-    /// What a saga has done others see at once.
+    /// Sagas do not guarantee isolation: the effects of each step are visible immediately.
     fn promises(property: &str) -> bool {
         property != "isolation"
     }
 
-    fn observers() -> Vec<Observer<Self>> {
-        vec![Observer {
+    fn observers() -> Vec<MetricSpec<Self>> {
+        vec![MetricSpec {
             metrics: Measures::METRICS,
-            observer: |_, _| of_cluster(Box::new(Measures::default())),
+            observer: |_, _| adapt_to_cluster(Box::new(Measures::default())),
         }]
     }
 }

@@ -1,38 +1,39 @@
-//! Amounts with a unit in expressions: `10s / rate`, `2 * timeout`, `spread * 1ms`.
+//! Quantities with units in expressions: `10s / rate`, `2 * timeout`, `spread * 1ms`.
 
 use super::rate::{RATE_UNITS, Rate};
 use super::units::{BYTE_UNITS, TIME_UNITS, bytes_text, read_bytes};
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 use std::fmt;
 
-/// What an amount measures.
+/// The dimension of an [`Amount`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Dimension {
-    /// Time.
+    /// A duration.
     Time,
-    /// Size.
+    /// A size in bytes.
     Size,
-    /// Size a second.
+    /// A data rate.
     Rate,
 }
 
 impl Dimension {
-    /// With its article, as part of a sentence.
+    /// Returns the name with its article, for use in messages.
     pub(crate) const fn words(self) -> &'static str {
         match self {
-            Dimension::Time => "a time",
+            Dimension::Time => "a duration",
             Dimension::Size => "a size",
             Dimension::Rate => "a rate",
         }
     }
 }
 
-/// An amount with a unit.
+/// A quantity with a unit.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Amount {
-    /// In nanoseconds, bytes, or bits a second. Exact up to 2⁵³, which are 104 days; of longer times whole seconds are.
+    /// The value in nanoseconds, bytes or bits per second. Exact up to 2⁵³ (104 days). Longer durations are exact if
+    /// they are whole seconds.
     pub value: f64,
-    /// What it measures.
+    /// The dimension of `value`.
     pub dimension: Dimension,
 }
 
@@ -40,14 +41,14 @@ const NANOS: f64 = 1e9;
 const BITS: f64 = 8.0;
 
 impl Amount {
-    /// What a literal says: `5ms`, `2GiB`, `10Mbit/s`; none if it is no amount.
+    /// Parses a literal such as `5ms`, `2GiB` or `10Mbit/s`.
     pub(crate) fn read(text: &str) -> Option<Amount> {
         #[expect(clippy::cast_precision_loss, reason = "see `Amount::value`")]
         let amount = |value: u64, dimension| Amount {
             value: value as f64,
             dimension,
         };
-        if let Ok(span) = text.parse::<Span>() {
+        if let Ok(span) = text.parse::<SimDuration>() {
             return Some(amount(span.as_nanos(), Dimension::Time));
         }
         if let Ok(rate) = text.parse::<Rate>() {
@@ -56,7 +57,7 @@ impl Amount {
         read_bytes(text).map(|bytes| amount(bytes, Dimension::Size))
     }
 
-    /// The amount as a whole number of its unit, if there is one.
+    /// Returns the amount as an integer in its base unit, or `None` if it is out of range.
     pub(crate) fn whole(self) -> Option<u64> {
         let rounded = self.value.round();
         #[expect(
@@ -70,7 +71,7 @@ impl Amount {
     }
 }
 
-/// As a literal that reads back to the same amount, with a minus in front if it is below zero.
+/// Formats the amount as a literal that parses back to the same value, with a minus sign if it is negative.
 impl fmt::Display for Amount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let value = self.value.abs();
@@ -79,7 +80,7 @@ impl fmt::Display for Amount {
             f.write_str("-")?;
         }
         match (self.dimension, Rate::new(whole)) {
-            (Dimension::Time, _) => write!(f, "{}", Span::from_nanos(whole)),
+            (Dimension::Time, _) => write!(f, "{}", SimDuration::from_nanos(whole)),
             (Dimension::Size, _) => f.write_str(&bytes_text(whole)),
             (Dimension::Rate, Some(rate)) => write!(f, "{rate}"),
             (Dimension::Rate, None) => f.write_str("0bit/s"),
@@ -87,10 +88,11 @@ impl fmt::Display for Amount {
     }
 }
 
-/// A number, with what it measures if it has a unit.
+/// A number and its dimension, if it has a unit.
 pub(crate) type Quantity = (f64, Option<Dimension>);
 
-/// `left sign right`, where sign is one of `+ - * / %`, and what that measures. None if it makes no sense, such as `5ms + 3`.
+/// Computes `left sign right`, where `sign` is one of `+ - * / %`. Returns `None` if the dimensions are incompatible,
+/// as in `5ms + 3`.
 pub(crate) fn combine(sign: &str, left: Quantity, right: Quantity) -> Option<Quantity> {
     use Dimension::{Rate, Size, Time};
     let ((a, of_a), (b, of_b)) = (left, right);
@@ -111,12 +113,12 @@ pub(crate) fn combine(sign: &str, left: Quantity, right: Quantity) -> Option<Qua
     })
 }
 
-/// What a quantity is, with an article.
+/// Returns the type of a quantity with its article, for use in messages.
 pub(crate) fn kind((_, dimension): Quantity) -> &'static str {
     dimension.map_or("a number", Dimension::words)
 }
 
-/// All units, for who wrote another one.
+/// Returns all valid units, for the unknown-unit diagnostic.
 pub(crate) fn units() -> impl Iterator<Item = &'static str> {
     let sizes = BYTE_UNITS.iter().map(|(unit, _)| *unit);
     let rates = RATE_UNITS.iter().map(|(unit, _)| *unit);

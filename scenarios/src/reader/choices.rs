@@ -1,14 +1,14 @@
-//! Names to choose from, each declared once: with its meaning, an example, and what it stands for.
+//! Named options, each declared once with its description, an example and its value.
 
 use super::fields::Fields;
 use super::forms::{Built, Leaf};
-use super::leaves::choice;
+use super::scalars::choice;
 use super::vocabulary::Vocabulary;
 
-/// Reads what stands in the brackets behind a name.
+/// A parser for the arguments of an option.
 pub(crate) type Reader<T> = fn(&mut Fields<'_>) -> T;
 
-/// A vocabulary with what each of its names stands for: a value, or a [`Reader`] of one.
+/// A vocabulary that maps each name to a value or to a [`Reader`].
 #[derive(Debug)]
 pub(crate) struct Words<T: 'static> {
     pub(crate) vocabulary: Vocabulary,
@@ -16,18 +16,18 @@ pub(crate) struct Words<T: 'static> {
 }
 
 impl<T> Words<T> {
-    /// The names.
+    /// Returns the option names.
     pub(crate) fn names(&self) -> impl Iterator<Item = &'static str> {
         self.vocabulary.words.iter().map(|word| word.name)
     }
 
-    /// What a name stands for; the first, if it is none of these.
+    /// Returns the value of option `name`, or that of the first option if `name` is unknown.
     pub(crate) fn meant(&self, name: &str) -> &'static T {
         let place = self.names().position(|known| known == name);
         &self.meant[place.unwrap_or(0)]
     }
 
-    /// One of the names with arguments, which `read` reads.
+    /// Returns a form for these options whose arguments are parsed by `read`.
     pub(crate) fn built<V, R>(&'static self, read: R) -> Built<R>
     where
         R: FnMut(&mut Fields<'_>) -> V,
@@ -37,14 +37,14 @@ impl<T> Words<T> {
 }
 
 impl<V> Words<Reader<V>> {
-    /// One of the names with its arguments.
+    /// Returns a form for these options that parses the arguments with each option's own reader.
     pub(crate) fn form(&'static self) -> Built<impl FnMut(&mut Fields<'_>) -> V> {
         self.built(|f| self.meant(f.name())(f))
     }
 }
 
 impl<T: Copy + PartialEq> Words<T> {
-    /// One of the names, without arguments.
+    /// Returns a form for options that take no arguments.
     pub(crate) fn choice(&'static self) -> Leaf<T> {
         let names = self.names().map(str::to_owned);
         choice(
@@ -54,7 +54,7 @@ impl<T: Copy + PartialEq> Words<T> {
     }
 }
 
-/// Declares a vocabulary: a line with the meaning of each name, and an example that begins with it, and what it stands for.
+/// Declares a vocabulary. Each option has a one-line description, an example that starts with its name, and a value.
 macro_rules! words {
     (
         $(#[$about:meta])*

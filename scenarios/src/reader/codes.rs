@@ -1,35 +1,35 @@
-//! The kinds of problems, and what `stormglass explain S110` says about each.
+//! Diagnostic codes and the explanations that `stormglass explain S110` prints.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// What a code means.
+/// The explanation of a diagnostic code.
 #[derive(Clone, Copy, Debug)]
 pub struct Explanation {
-    /// In one line.
+    /// One-line summary.
     pub title: &'static str,
-    /// In a paragraph.
+    /// Detailed description.
     pub text: &'static str,
-    /// A part of a scenario that has this problem.
+    /// A scenario fragment that triggers the diagnostic.
     pub wrong: &'static str,
-    /// The same without it.
+    /// The corrected fragment.
     pub right: &'static str,
 }
 
 /// Declares the codes, each with its explanation.
 macro_rules! codes {
     ($($code:ident: $title:literal, $text:literal, $wrong:literal, $right:literal,)+) => {
-        /// A kind of problem.
+        /// A diagnostic code.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Code {
             $(#[doc = $title] $code,)+
         }
 
         impl Code {
-            /// All of them, in order.
+            /// All codes, in ascending order.
             pub const ALL: [Code; [$($title),+].len()] = [$(Code::$code,)+];
 
-            /// What it means, with a wrong and a right example.
+            /// Returns the explanation, with an incorrect and a corrected example.
             #[must_use]
             pub const fn explanation(self) -> Explanation {
                 let (title, text, wrong, right) = match self {
@@ -43,165 +43,166 @@ macro_rules! codes {
 
 codes! {
     S001:
-        "a comma is missing",
-        "Fields, items of a list and entries of a map are separated by commas. A comma after the last one is \
-         allowed, so that lines can be moved freely.",
+        "missing comma",
+        "Fields, list items and map entries are separated by commas. A trailing comma is allowed.",
         "network: (loss: 0.1 duplicate: 0.1),",
         "network: (loss: 0.1, duplicate: 0.1),",
     S002:
-        "curly brackets around fields",
-        "Fields stand in round brackets, `(loss: 0.1)`, also after a name, `Crash(node: 0)`. Curly brackets are \
-         for maps, whose keys are texts in quotes: `params: { \"n\": 5 }`.",
+        "braces around fields",
+        "Fields are enclosed in parentheses, as in `(loss: 0.1)` and `Crash(node: 0)`. Braces are for maps, whose \
+            keys are quoted strings: `params: { \"n\": 5 }`.",
         "network: { loss: 0.1 },",
         "network: (loss: 0.1),",
     S003:
-        "the text cannot be read",
-        "The file is not RON: a bracket or a quote is missing, or something stands where it makes no sense. \
-         Reading stops at the first such place; everything else is reported after it is repaired.",
+        "syntax error",
+        "The file is not valid RON: a bracket or quote is missing, or a token is unexpected. Parsing stops at the \
+            first syntax error, so other errors are reported only after you fix it.",
         "network: (loss: 0.1],",
         "network: (loss: 0.1),",
     S004:
-        "the text is too long or too deeply nested",
-        "A scenario has at most 256 KiB, 32 levels of brackets, 200 parameters and 50 variants, which is far more than any needs. Beyond that \
-         it is taken for a mistake.",
+        "input too long or nested too deeply",
+        "A scenario is limited to 256 KiB, 32 levels of nesting, 200 parameters and 50 variants. Typical scenarios \
+            stay far below these limits.",
         "expect: [[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]],",
         "expect: [],",
     S101:
-        "there is no such field",
-        "Unknown fields are always errors: a misspelt name would otherwise silently leave the default in force. \
-         `stormglass explain scenario` lists all fields with their defaults.",
+        "unknown field",
+        "Unknown fields are always errors, because a misspelled name would otherwise silently leave the default in \
+            effect. `stormglass explain scenario` lists all fields and their defaults.",
         "network: (los: 0.1),",
         "network: (loss: 0.1),",
     S102:
-        "there is nothing of that name",
-        "Protocols, operations, delays, faults and variants are chosen by name. The message lists the names that \
-         there are; `stormglass list` tells more about them.",
+        "unknown name",
+        "Protocols, operations, delay distributions, faults and variants are selected by name. The message lists \
+            the valid names, and `stormglass list` describes them.",
         "network: (latency: Unifrom(\"1ms\", \"5ms\")),",
         "network: (latency: Uniform(\"1ms\", \"5ms\")),",
     S103:
-        "something is missing",
-        "Almost everything has a default. A scenario must say its name, its nodes and its protocol; a fault must \
-         say whom it hits and when; a job must say when, where and what.",
+        "missing required field",
+        "Most fields have a default. A scenario requires a name, nodes and a protocol. A fault requires a target \
+            and a trigger. A job requires a start time, a node and an operation.",
         "faults: [Crash(at: \"1ms\")],",
         "faults: [Crash(node: 0, at: \"1ms\")],",
     S104:
-        "a value of another type is due",
-        "A number, a text, a list or a name stands where something else is needed. Texts in quotes are \
-         expressions where a number is due, and times where a time is due; names of options have no quotes.",
+        "mismatched types",
+        "The value has the wrong type for this field. A quoted string is parsed as an expression in a numeric \
+            field and as a duration in a duration field. Option names are not quoted.",
         "trace: \"Full\",",
         "trace: Full,",
     S105:
-        "a value is out of range",
-        "The value is of the right type, but too small, too large, or makes no sense where it stands. The \
-         message names the limits.",
+        "value out of range",
+        "The value has the right type but is too small, too large or otherwise invalid for this field. The message gives the limits.",
         "network: (loss: 1.5),",
         "network: (loss: 0.15),",
     S106:
-        "things that exclude each other",
-        "A field is given twice, or two fields are given of which only one can be meant.",
+        "conflicting fields",
+        "A field is specified twice, or two mutually exclusive fields are both specified.",
         "faults: [Crash(node: 0, at: \"1ms\", when: AfterSends(2))],",
         "faults: [Crash(node: 0, when: AfterSends(2))],",
     S107:
-        "there is no such graph",
-        "Not every number of nodes makes every graph: a hypercube has 2^k nodes, and a graph of odd degree an even \
-         number. A graph in a file has to name each node, from 0, and its path is relative to the scenario file.",
+        "invalid topology",
+        "Some topologies constrain the number of nodes: a hypercube needs 2^k nodes, and a regular graph of odd \
+            degree needs an even number. A graph file must mention every node, numbered from 0. Its path is relative \
+            to the scenario file.",
         "topology: Hypercube,",
         "topology: Ring,",
     S110:
-        "a time needs a unit",
-        "Times are texts with a unit (ns, us, ms, s, min, h). A bare number is an error, because seconds, \
-         milliseconds and nanoseconds are too easily confused.",
+        "duration without a unit",
+        "Durations are quoted strings with a unit (ns, us, ms, s, min, h). A bare number is an error, because \
+            seconds, milliseconds and nanoseconds are easily confused.",
         "faults: [Crash(node: 0, at: 5)],",
         "faults: [Crash(node: 0, at: \"5ms\")],",
     S111:
-        "this is not a time",
-        "A time is a decimal number and one of the units ns, us, ms, s, min, h. It has no digits below a \
-         nanosecond, is at most some 584 years, and has a sign only where a clock is set back or ahead.",
+        "invalid duration",
+        "A duration is a decimal number followed by one of the units ns, us, ms, s, min, h. The resolution is one \
+            nanosecond and the maximum is about 584 years. Only clock offsets can have a sign.",
         "stop: (at: \"5 parsecs\"),",
         "stop: (at: \"5s\"),",
     S112:
-        "an expression has no value",
-        "A text where a number is due is an expression over `params`, with + - * / %, comparisons, and, or, not, \
-         brackets, and the functions min max abs floor ceil round sqrt log2 ln. It must name only parameters of the \
-         scenario, must not divide by zero, and parameters must not be defined by themselves.",
+        "invalid expression",
+        "A string in a numeric field is an expression over `params`. Expressions support + - * / %, comparisons, \
+            and, or, not, parentheses, and the functions min max abs floor ceil round sqrt log2 ln. Unknown \
+            parameters, division by zero and cyclic parameter definitions are errors.",
         "params: { \"k\": \"2 * k\" },",
         "params: { \"f\": 1, \"k\": \"2 * f\" },",
     S113:
-        "a size or a rate needs a unit",
-        "Sizes are texts with one of the units B, KiB, MiB, GiB, TiB. Rates are texts with one of the units bit/s, \
-         kbit/s, Mbit/s, Gbit/s, or of bytes, B/s, kB/s, MB/s, GB/s, KiB/s, MiB/s, GiB/s.",
+        "size or rate without a unit",
+        "Sizes are quoted strings with one of the units B, KiB, MiB, GiB, TiB. Rates are quoted strings with one \
+            of the units bit/s, kbit/s, Mbit/s, Gbit/s, B/s, kB/s, MB/s, GB/s, KiB/s, MiB/s, GiB/s.",
         "stop: (memory: 2),",
         "stop: (memory: \"2GiB\"),",
     S120:
-        "the node does not exist",
-        "Nodes are numbered from 0: of 5 nodes the last is node 4. Where the number of nodes is a parameter, say \
-         nodes relative to it: `\"n - 1\"`, `First(\"f\")`.",
+        "node does not exist",
+        "Nodes are numbered from 0, so the last of 5 nodes is node 4. If the number of nodes is a parameter, refer \
+            to nodes with expressions: `\"n - 1\"`, `First(\"f\")`.",
         "faults: [Crash(node: 64, at: \"1ms\")],",
         "faults: [Crash(node: 4, at: \"1ms\")],",
     S121:
-        "the links do not fit",
-        "A protocol names the links that its promises rest on. `links: Reliable` and the like build them over any \
-         network, `Assumed(Reliable)` takes the network to be perfect, and so cannot stand beside loss, \
-         duplication or corruption. On weaker links the promises need not hold, so that is an error, unless \
-         `links: Weaker(FairLoss)` says that it is meant.",
+        "incompatible links",
+        "Each protocol declares the link guarantees that it requires. `links: Reliable` and similar options \
+            implement those guarantees over any network. `Assumed(Reliable)` assumes a perfect network, so it cannot \
+            be combined with loss, duplication or corruption. Links weaker than the protocol requires are an error, \
+            because its properties may not hold. To use them deliberately, write `links: Weaker(FairLoss)`.",
         "network: (loss: 0.1), links: Assumed(Reliable),",
         "links: Assumed(Reliable),",
     S130:
-        "the protocol offers nothing of that name",
-        "Expectations name properties, metrics and marks of the protocol. The message lists those that fit; \
-         `stormglass list properties` tells what they mean.",
+        "unknown property, metric or mark",
+        "Assertions refer to the properties, metrics and marks of the protocol. The message lists the valid names, \
+            and `stormglass list properties` describes the properties.",
         "expect: [\"eventually agreemnt within 1s\"],",
         "expect: [\"eventually agreement within 1s\"],",
     S131:
-        "the wrong word for the property",
-        "A safety property says that nothing bad ever happens: it holds `always`. A liveness property says that \
-         something good happens in the end: it holds `eventually`, `within` a time.",
+        "wrong temporal operator for the property",
+        "A safety property states that nothing bad ever happens. Assert it with `always P`. A liveness property \
+            states that something good eventually happens. Assert it with `eventually P within T`.",
         "expect: [\"always agreement\"],",
         "expect: [\"eventually agreement within 1s\"],",
     S132:
-        "this is not an expectation",
-        "An expectation is one of `always P`, `eventually P within T`, `sometimes P` and `METRIC op EXPR`, where \
-         op is one of < <= > >= == != and METRIC is one of `stormglass list metrics`. Of what a \
-         run has many, as of latencies, METRIC is a statistic: min, mean, max or a percentile by nearest rank (p1 .. p99, \
-         p999), as in `p99(delivery_latency) <= 4s`. A part of a run is asked with `METRIC after 5s op EXPR`, `before` or \
-         `between 5s and 10s`; `recovery(METRIC op EXPR) <= 2s` says how soon after the last trouble all was well again. \
-         Some nodes are asked with `for nodes [0, 2..=5]: always P`, or `for 90% of nodes: always P`. Any of them may end \
-         in `where EXPR`.",
+        "invalid assertion",
+        "An assertion has the form `always P`, `eventually P within T`, `sometimes P` or `METRIC op EXPR`, where \
+            op is one of < <= > >= == != and METRIC is listed by `stormglass list metrics`. A metric with many samples \
+            per run, such as a latency, needs a statistic: min, mean, max or a nearest-rank percentile (p1 .. p99, \
+            p999), as in `p99(delivery_latency) <= 4s`. To restrict a metric to a time window, write `METRIC after 5s \
+            op EXPR`, `before` or `between 5s and 10s`. `recovery(METRIC op EXPR) <= 2s` bounds the recovery time \
+            after the last fault. To restrict an assertion to some nodes, write `for nodes [0, 2..=5]: always P` or \
+            `for 90% of nodes: always P`. Any assertion can end with `where EXPR`.",
         "expect: [\"messages are few\"],",
         "expect: [\"messages <= 20\"],",
     S140:
-        "this is not an axis of a sweep",
-        "An axis is a list of values, `[4, 8, 16, 32]`, in which a range goes on with the pattern of the numbers before \
-         it, `[4, 8, 16..=1024]` (here doubling) or `[4, 7, 10..=31]` (here by threes). A pattern needs three terms and has to be \
-         exactly arithmetic or geometric. `0..=7` goes by ones; `Lin(0.0, 0.2, 5)` and `Log(1, 1000, 7)` are so many \
-         values from the first to the last. The last value of a range belongs to it.",
+        "invalid sweep axis",
+        "An axis is a list of values, such as `[4, 8, 16, 32]`. A range in the list continues the preceding \
+            progression: `[4, 8, 16..=1024]` doubles, and `[4, 7, 10..=31]` steps by 3. The progression needs three \
+            terms and must be exactly arithmetic or geometric. `0..=7` steps by 1. `Lin(0.0, 0.2, 5)` gives 5 linearly \
+            spaced values, and `Log(1, 1000, 7)` gives 7 logarithmically spaced values. Ranges include their last \
+            value.",
         "params: { \"k\": 1 }, sweep: (vary: { \"k\": [1, 2, 5..=9] }),",
         "params: { \"k\": 1 }, sweep: (vary: { \"k\": [1, 3, 5..=9] }),",
     S141:
-        "this is not an expectation of a sweep",
-        "Of a sweep is expected `exponent(METRIC, PARAMETER) in A .. B`, how a metric grows with a parameter (the degree of \
-         the formula that all points obey, as 2 of n(n-1); else the slope of a line through their logarithms), or a statistic \
-         over the runs of each point, `mean(METRIC) <= EXPR`: mean, min, max, or a percentile by nearest rank (p1 .. p99, p999). \
-         METRIC is one of `stormglass list metrics`; of what a run has many it is itself a statistic, `p99(delivery_latency)`. Any \
-         of them may end in `where EXPR`.",
+        "invalid sweep assertion",
+        "A sweep assertion has one of two forms. `exponent(METRIC, PARAMETER) in A .. B` bounds how a metric grows \
+            with a parameter. The exponent is the degree of the formula that fits all points exactly (2 for n(n-1)), \
+            or otherwise the slope of a log-log fit. `mean(METRIC) <= EXPR` bounds a statistic over the runs of each \
+            point: mean, min, max or a nearest-rank percentile (p1 .. p99, p999). METRIC is listed by `stormglass list \
+            metrics`. If it has many samples per run, it needs its own statistic, as in `p99(delivery_latency)`. Any \
+            assertion can end with `where EXPR`.",
         "sweep: (seeds: 20, expect: [\"messages <= 20\"]),",
         "sweep: (seeds: 20, expect: [\"mean(messages) <= 20\"]),",
     W201:
-        "this never happens",
-        "A fault or a job is planned for a time after the end of the run, or a job for nodes that take no requests. \
-         What was meant to be tested is not tested then.",
+        "fault or job never runs",
+        "A fault or job is scheduled after the end of the run, or a job targets nodes that accept no requests. The \
+            scenario therefore does not test what it appears to test.",
         "faults: [Crash(node: 0, at: \"50s\")], stop: (at: \"10s\"),",
         "faults: [Crash(node: 0, at: \"5s\")], stop: (at: \"10s\"),",
     W202:
-        "a violation that nobody would see",
-        "`expect_violation` turns round the sentences of `expect` about the properties that it names. If there \
-         is no such sentence, the property is not judged at all.",
+        "expected violation is never checked",
+        "`expect_violation` inverts the assertions in `expect` for the properties that it names. If `expect` has \
+            no assertion for a property, that property is not checked.",
         "expect_violation: [\"agreement\"],",
         "expect: [\"eventually agreement within 1s\"], expect_violation: [\"agreement\"],",
     W203:
-        "something in a file plays no part",
-        "Files come from many places. In a graph an edge from a node to itself, and one that is there already, change nothing; \
-         of a recorded network only time, bandwidth, delay and loss are read. The rest is left out, and the run goes on.",
+        "part of an input file is ignored",
+        "Self-loops and duplicate edges in a graph file are ignored. In a network recording, only the time, \
+            bandwidth, delay and loss columns are read. The run continues without the ignored data.",
         "topology: File(\"graph.txt\"), // with the line `3 3`",
         "topology: File(\"graph.txt\"), // without it",
 }
@@ -212,7 +213,7 @@ impl fmt::Display for Code {
     }
 }
 
-/// There is no such code.
+/// The error returned when parsing an unknown diagnostic code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct UnknownCode;
 

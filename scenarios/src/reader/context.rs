@@ -1,10 +1,10 @@
-//! What a whole reading shares: sources, parameters, and the lists that it fills.
+//! State shared while parsing one scenario: sources, parameters and collected diagnostics.
 
+use super::diagnostic::{Code, Diagnostic};
 use super::expr::{self, ExprError, FUNCTIONS, Lookup, Value};
 use super::lexemes::is_computed;
-use super::place::{Place, SourceId, Sources};
-use super::problem::{Code, Problem};
 use super::raw::Raw;
+use super::source_span::{SourceId, SourceSpan, Sources};
 use super::variation::FreeSetting;
 use super::vocabulary::FieldDoc;
 use super::words::{listed, listed_or_none, shown, similar};
@@ -12,20 +12,20 @@ use std::cell::{Cell, RefCell};
 use std::ops::Range;
 use std::path::Path;
 
-/// More than anybody reads.
+/// Maximum number of diagnostics to keep.
 const PROBLEMS_MAX: usize = 100;
 
 pub(crate) struct Context<'s> {
     pub(crate) sources: &'s Sources,
-    /// The scenario file: paths in it are relative to its folder.
+    /// The scenario file. Paths in it are relative to its directory.
     file: SourceId,
-    pub(crate) problems: RefCell<Vec<Problem>>,
-    /// Set when there is nothing to read, and the fields are only to be listed.
+    pub(crate) problems: RefCell<Vec<Diagnostic>>,
+    /// Collected field documentation. Set only in describe mode, which lists fields instead of parsing input.
     pub(crate) docs: Option<RefCell<Vec<FieldDoc>>>,
     pub(crate) params: RefCell<Params>,
-    /// Some parameter could not even be named, which is reported: who misses one says nothing further.
+    /// Whether a parameter name failed to parse. Suppresses follow-up errors about unknown parameters.
     pub(crate) params_unread: Cell<bool>,
-    /// None before it is known.
+    /// The number of nodes, or `None` until it has been parsed.
     pub(crate) total: RefCell<Option<Total>>,
     /// Number of nodes that ranges inside lists have expanded to so far.
     pub(crate) expanded_nodes: Cell<u64>,
@@ -37,16 +37,16 @@ pub(crate) struct Context<'s> {
     pub(crate) free_settings: RefCell<Vec<FreeSetting>>,
 }
 
-/// How many there are of what other fields number, and where that comes from.
+/// The count that bounds index fields (the number of nodes), and where it was defined.
 #[derive(Debug)]
 pub(crate) struct Total {
     pub(crate) number: u32,
-    pub(crate) place: Place,
-    /// What is written, if that is an expression.
+    pub(crate) place: SourceSpan,
+    /// The source text of the count, if it is an expression.
     pub(crate) expression: String,
 }
 
-/// The parameters: by name, value (none if it is wrong) and place.
+/// The parameters, each with its name, value (`None` if invalid) and source span.
 #[derive(Debug, Default)]
 pub(crate) struct Params(pub(crate) Vec<Param>);
 
@@ -54,7 +54,7 @@ pub(crate) struct Params(pub(crate) Vec<Param>);
 pub(crate) struct Param {
     pub(crate) name: String,
     pub(crate) value: Option<Value>,
-    pub(crate) place: Place,
+    pub(crate) place: SourceSpan,
 }
 
 impl Params {
@@ -94,7 +94,7 @@ impl<'s> Context<'s> {
         }
     }
 
-    /// The folder of the scenario file.
+    /// Returns the directory of the scenario file.
     pub(crate) fn folder(&self) -> &'s Path {
         let file = Path::new(self.sources.name(self.file));
         file.parent().unwrap_or(Path::new(""))
@@ -104,35 +104,35 @@ impl<'s> Context<'s> {
         self.docs.is_some()
     }
 
-    /// Takes note of a problem, once.
-    pub(crate) fn report(&self, problem: Problem) {
+    /// Records a diagnostic unless it is a duplicate.
+    pub(crate) fn report(&self, problem: Diagnostic) {
         let mut problems = self.problems.borrow_mut();
         if problems.len() < PROBLEMS_MAX && !self.describing() && !problems.contains(&problem) {
             problems.push(problem);
         }
     }
 
-    /// Are there so many problems that no more are kept?
+    /// Returns whether the diagnostic limit has been reached.
     pub(crate) fn is_full(&self) -> bool {
         self.count() >= PROBLEMS_MAX
     }
 
-    /// How many problems there are so far.
+    /// Returns the number of diagnostics so far.
     pub(crate) fn count(&self) -> usize {
         self.problems.borrow().len()
     }
 
-    /// Is this text a parameter or an expression, and no plain amount such as `5ms`?
+    /// Returns whether `text` is a parameter or an expression rather than a literal such as `5ms`.
     pub(crate) fn is_computed(&self, text: &str) -> bool {
         is_computed(text) || self.params.borrow().get(text.trim()).is_some()
     }
 
-    /// The value of the expression `content`, which `raw` holds in quotes.
+    /// Evaluates the expression `content`, which is the unquoted text of `raw`.
     pub(crate) fn evaluate(&self, raw: Raw<'_>, content: &str) -> Option<Value> {
         self.evaluate_part(raw, content, 0..content.len())
     }
 
-    /// The value of the expression in a part of `content`.
+    /// Evaluates the expression in a substring of `content`.
     pub(crate) fn evaluate_part(
         &self,
         raw: Raw<'_>,
@@ -140,7 +140,7 @@ impl<'s> Context<'s> {
         part: Range<usize>,
     ) -> Option<Value> {
         let params = self.params.borrow();
-        // Where nothing else is called so, `n` is the number of nodes, as in the formulas of books.
+        // Unless a parameter shadows it, `n` is the number of nodes, as in textbook formulas.
         let nodes = self.total.borrow().as_ref().map(|total| total.number);
         let lookup = |name: &str| match (params.lookup(name), nodes) {
             (Lookup::Unknown, Some(nodes)) if name == "n" => {
@@ -154,7 +154,7 @@ impl<'s> Context<'s> {
             .ok()
     }
 
-    /// Reports what is wrong with an expression that begins at byte `start` of `content`.
+    /// Reports an error in the expression that starts at byte `start` of `content`.
     pub(crate) fn report_expr(&self, raw: Raw<'_>, content: &str, start: usize, error: ExprError) {
         let params = self.params.borrow();
         match error {
@@ -163,14 +163,13 @@ impl<'s> Context<'s> {
             ExprError::Wrong(range, message) => {
                 let place = raw.inside_quotes(content, start + range.start, start + range.end);
                 self.report(
-                    Problem::error(Code::S112, place, "this expression has no value")
-                        .label(message),
+                    Diagnostic::error(Code::S112, place, "invalid expression").label(message),
                 );
             }
             ExprError::Unknown(range, name) => {
                 let place = raw.inside_quotes(content, start + range.start, start + range.end);
-                let title = format!("`{}` is neither a parameter nor a function", shown(&name));
-                let mut problem = Problem::error(Code::S112, place, title).label("unknown here");
+                let title = format!("unknown parameter or function `{}`", shown(&name));
+                let mut problem = Diagnostic::error(Code::S112, place, title).label("not defined");
                 if let Some(near) = similar(&name, params.names().chain(FUNCTIONS)) {
                     let edits = if place == raw.place {
                         Vec::new()
@@ -188,14 +187,14 @@ impl<'s> Context<'s> {
         }
     }
 
-    /// The value of a literal number; reports what is none.
+    /// Parses a numeric literal, or reports an error.
     pub(crate) fn float(&self, raw: Raw<'_>, literal: &str) -> Option<f64> {
         let digits = literal.replace('_', "");
         let whole_literal = !literal.contains(['.', 'e', 'E']);
         let (number, exact) = match whole(&digits) {
             #[expect(
                 clippy::cast_precision_loss,
-                reason = "too large is too large, however exactly"
+                reason = "precision does not matter for a range check"
             )]
             Some(number) => (number as f64, number <= expr::WHOLE_LITERAL_MAX),
             None => (digits.parse().unwrap_or(f64::NAN), true),
@@ -203,18 +202,18 @@ impl<'s> Context<'s> {
         let too_large =
             number.is_infinite() || !exact || (whole_literal && number.abs() > expr::WHOLE_MAX);
         let title = match number {
-            number if number.is_nan() => "this is not a number that a scenario can have",
-            _ if too_large => "this number is too large",
+            number if number.is_nan() => "unsupported number",
+            _ if too_large => "number is too large",
             _ => return Some(number),
         };
         self.report(
-            Problem::error(Code::S105, raw.place, title).label("write a plain decimal number"),
+            Diagnostic::error(Code::S105, raw.place, title).label("write a plain decimal number"),
         );
         None
     }
 }
 
-/// A whole number from 0 to 2⁶⁴-1, in one of the bases of RON.
+/// Parses a `u64` in any base that RON supports.
 pub(crate) fn whole(digits: &str) -> Option<u64> {
     let digits = digits.strip_prefix('+').unwrap_or(digits);
     for (prefix, radix) in [("0x", 16), ("0o", 8), ("0b", 2)] {

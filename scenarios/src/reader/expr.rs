@@ -1,7 +1,7 @@
 //! Expressions over parameters: `ceil(log2(n)) + 4`, `0 < k and k < n - 1`, `2 * timeout + 5ms`.
 //!
-//! Numbers are `f64`, computed only by operations that IEEE 754 defines to the last bit; `log2` and `ln` are the kernel's own.
-//! What is not finite is an error, and so is a whole number that `f64` cannot hold exactly.
+//! Numbers are `f64`. For determinism, evaluation uses only operations that IEEE 754 specifies exactly, plus the
+//! simulator's own `log2` and `ln`. Non-finite results are errors, as are integers that `f64` cannot represent exactly.
 
 use super::amount::{Amount, Quantity, combine, kind, units};
 pub(crate) use super::lexemes::{ExprError, WHOLE_LITERAL_MAX, WHOLE_MAX};
@@ -15,16 +15,16 @@ use std::ops::Range;
 pub enum Value {
     /// A finite number.
     Number(f64),
-    /// A time, a size or a rate.
+    /// A duration, size or rate.
     Amount(Amount),
-    /// True or false.
+    /// A boolean.
     Bool(bool),
-    /// A text.
+    /// A string.
     Text(String),
 }
 
 impl Value {
-    /// The value of a parameter that is told as this text.
+    /// Parses a parameter value from its displayed form.
     #[must_use]
     pub fn told(text: &str) -> Value {
         match (text, text.parse::<f64>(), Amount::read(text)) {
@@ -36,7 +36,7 @@ impl Value {
         }
     }
 
-    /// The number, or the amount in nanoseconds, bytes or bits a second.
+    /// Returns the number, or the amount in nanoseconds, bytes or bits per second.
     #[must_use]
     pub const fn number(&self) -> Option<f64> {
         match self {
@@ -47,10 +47,10 @@ impl Value {
     }
 }
 
-/// A number as it is written in a resolved scenario: reads back to the same number.
+/// Formats a number for a resolved scenario. The result parses back to the same number.
 pub(crate) fn number_text(number: f64) -> String {
     if number == 0.0 {
-        // A minus zero is of no use to anybody.
+        // Normalize negative zero.
         "0".to_owned()
     } else if number.fract() == 0.0 && number.abs() <= WHOLE_MAX {
         format!("{number:.0}")
@@ -70,15 +70,15 @@ impl fmt::Display for Value {
     }
 }
 
-/// What a name stands for.
+/// The result of looking up a name.
 pub(crate) enum Lookup {
     Value(Value),
     Unknown,
-    /// Of a parameter that is wrong itself.
+    /// The parameter exists, but its own definition is invalid.
     Failed,
 }
 
-/// The value of an expression.
+/// Evaluates an expression.
 pub(crate) fn evaluate(
     text: &str,
     lookup: &mut dyn FnMut(&str) -> Lookup,
@@ -96,17 +96,17 @@ pub(crate) fn evaluate(
     match parser.peek() {
         None => Ok(value),
         Some((Token::Sign("<" | "<=" | ">" | ">=" | "==" | "!="), range)) => {
-            let message = "comparisons do not chain: write `a < b and b < c`".to_owned();
+            let message = "comparisons cannot be chained: write `a < b and b < c`".to_owned();
             Err(ExprError::Wrong(range, message))
         }
         Some((_, range)) => Err(ExprError::Wrong(
             range,
-            "the expression is complete before this".to_owned(),
+            "unexpected token after the expression".to_owned(),
         )),
     }
 }
 
-/// The number that `text`, an expression, stands for, if `known` says what its names stand for. `None` if it has none.
+/// Evaluates `text` to a number, resolving names with `known`. Returns `None` on any error.
 #[must_use]
 pub fn formula(text: &str, known: &dyn Fn(&str) -> Option<f64>) -> Option<f64> {
     let mut lookup = |name: &str| match known(name) {
@@ -119,12 +119,12 @@ pub fn formula(text: &str, known: &dyn Fn(&str) -> Option<f64>) -> Option<f64> {
     }
 }
 
-/// The functions.
+/// The names of the built-in functions.
 pub(crate) const FUNCTIONS: [&str; 9] = [
     "min", "max", "abs", "floor", "ceil", "round", "sqrt", "log2", "ln",
 ];
 
-/// How deeply an expression may be nested.
+/// Maximum nesting depth of an expression.
 const DEPTH_MAX: u32 = 64;
 
 struct Parser<'p> {
@@ -132,7 +132,7 @@ struct Parser<'p> {
     at: usize,
     end: usize,
     depth: u32,
-    /// Above zero in the half of an `and` or `or` that decides nothing: read, but not computed.
+    /// Nonzero inside the short-circuited operand of `and` or `or`, which is parsed but not evaluated.
     idle: u32,
     lookup: &'p mut dyn FnMut(&str) -> Lookup,
 }
@@ -144,7 +144,7 @@ impl<'p> Parser<'p> {
         self.tokens.get(self.at).cloned()
     }
 
-    /// Takes the next token if it is one of these signs or words.
+    /// Consumes the next token if it is one of these operators or keywords.
     fn accept(&mut self, any: &[&'static str]) -> Option<(&'static str, Range<usize>)> {
         let (token, range) = self.peek()?;
         let (Token::Sign(text) | Token::Name(text)) = token else {
@@ -160,7 +160,7 @@ impl<'p> Parser<'p> {
         if self.depth > DEPTH_MAX {
             return Err(ExprError::Wrong(
                 self.here(),
-                format!("this is nested more than {DEPTH_MAX} deep"),
+                format!("nested more than {DEPTH_MAX} levels deep"),
             ));
         }
         let value = self.either();
@@ -168,7 +168,7 @@ impl<'p> Parser<'p> {
         value
     }
 
-    /// The next token, or the end.
+    /// Returns the range of the next token, or the end of the input.
     fn here(&self) -> Range<usize> {
         self.peek().map_or(self.end..self.end, |(_, range)| range)
     }
@@ -228,7 +228,7 @@ impl<'p> Parser<'p> {
             _ => {
                 return Err(ExprError::Wrong(
                     range,
-                    format!("`{sign}` compares two different kinds of values"),
+                    format!("`{sign}` cannot compare values of different types"),
                 ));
             }
         };
@@ -286,10 +286,7 @@ impl<'p> Parser<'p> {
 
     fn atom(&mut self) -> Valued {
         let Some((token, range)) = self.peek() else {
-            return Err(ExprError::Wrong(
-                self.here(),
-                "something is missing here".to_owned(),
-            ));
+            return Err(ExprError::Wrong(self.here(), "expected a value".to_owned()));
         };
         self.at += 1;
         match token {
@@ -298,7 +295,7 @@ impl<'p> Parser<'p> {
                 Some(amount) => Ok(Value::Amount(amount)),
                 None => {
                     let units = super::words::listed(units());
-                    let message = format!("an amount has one of the units {units}");
+                    let message = format!("expected one of the units {units}");
                     Err(ExprError::Wrong(range, message))
                 }
             },
@@ -306,7 +303,7 @@ impl<'p> Parser<'p> {
             Token::Name("false") => Ok(Value::Bool(false)),
             Token::Name(name @ ("and" | "or" | "not")) => Err(ExprError::Wrong(
                 range,
-                format!("`{name}` needs something on both sides"),
+                format!("`{name}` requires two operands"),
             )),
             Token::Name(name) => match self.accept(&["("]) {
                 Some(_) => self.call(name, range),
@@ -325,7 +322,7 @@ impl<'p> Parser<'p> {
                 self.at -= 1;
                 Err(ExprError::Wrong(
                     range,
-                    format!("a value is missing before `{sign}`"),
+                    format!("expected a value before `{sign}`"),
                 ))
             }
         }
@@ -334,10 +331,7 @@ impl<'p> Parser<'p> {
     fn close(&mut self, open: Range<usize>) -> Result<(), ExprError> {
         match self.accept(&[")"]) {
             Some(_) => Ok(()),
-            None => Err(ExprError::Wrong(
-                open,
-                "this bracket is never closed".to_owned(),
-            )),
+            None => Err(ExprError::Wrong(open, "unclosed parenthesis".to_owned())),
         }
     }
 
@@ -353,7 +347,7 @@ impl<'p> Parser<'p> {
             if arguments.is_empty() {
                 unit = of;
             } else if of != unit && self.idle == 0 {
-                let message = format!("`{name}` takes several of one kind");
+                let message = format!("the arguments of `{name}` must have the same type");
                 return Err(ExprError::Wrong(range, message));
             }
             arguments.push(number);
@@ -367,8 +361,9 @@ impl<'p> Parser<'p> {
         }
         let wrong = |message: String| Err(ExprError::Wrong(range.clone(), message));
         if unit.is_some() && !matches!(name, "min" | "max" | "abs") {
-            let message =
-                format!("`{name}` takes a number without a unit: divide by one, `x / 1ms`");
+            let message = format!(
+                "`{name}` takes a number without a unit: divide by the unit, as in `x / 1ms`"
+            );
             return wrong(message);
         }
         let value = match (name, arguments.as_slice()) {
@@ -378,7 +373,7 @@ impl<'p> Parser<'p> {
             ("max", [first, rest @ ..]) if !rest.is_empty() => {
                 rest.iter().fold(*first, |a, b| if *b > a { *b } else { a })
             }
-            ("min" | "max", _) => return wrong(format!("`{name}` takes two numbers or more")),
+            ("min" | "max", _) => return wrong(format!("`{name}` takes at least two numbers")),
             ("abs", [x]) => x.abs(),
             ("floor", [x]) => x.floor(),
             ("ceil", [x]) => x.ceil(),
@@ -387,10 +382,13 @@ impl<'p> Parser<'p> {
             ("log2", [x]) if *x > 0.0 => detmath::log2(*x),
             ("ln", [x]) if *x > 0.0 => detmath::ln(*x),
             ("sqrt", [x]) => {
-                return wrong(format!("there is no square root of {}", number_text(*x)));
+                return wrong(format!(
+                    "the square root of {} is undefined",
+                    number_text(*x)
+                ));
             }
             ("log2" | "ln", [x]) => {
-                return wrong(format!("there is no logarithm of {}", number_text(*x)));
+                return wrong(format!("the logarithm of {} is undefined", number_text(*x)));
             }
             _ => return wrong(format!("`{name}` takes one number")),
         };
@@ -404,11 +402,11 @@ impl<'p> Parser<'p> {
         }
         let wrong = |message: &str| Err(ExprError::Wrong(range, message.to_owned()));
         if matches!(sign, "/" | "%") && b.0 == 0.0 {
-            return wrong("this divides by zero");
+            return wrong("division by zero");
         }
         match combine(sign, a, b) {
             None => wrong(&format!(
-                "`{sign}` makes no sense of {} and {}",
+                "cannot apply `{sign}` to {} and {}",
                 kind(a),
                 kind(b)
             )),
@@ -417,7 +415,7 @@ impl<'p> Parser<'p> {
         }
     }
 
-    /// A number, with what it measures if it has a unit.
+    /// Converts a value to a number and its dimension, or fails if the value is not numeric.
     fn quantity(&self, value: &Value, range: &Range<usize>) -> Result<Quantity, ExprError> {
         match value {
             Value::Number(number) => Ok((*number, None)),
@@ -426,7 +424,7 @@ impl<'p> Parser<'p> {
             other => Err(ExprError::Wrong(
                 range.clone(),
                 format!(
-                    "this needs numbers, and `{}` is none",
+                    "expected a number, found `{}`",
                     super::words::shown(&other.to_string())
                 ),
             )),
@@ -440,7 +438,7 @@ impl<'p> Parser<'p> {
             other => Err(ExprError::Wrong(
                 range.clone(),
                 format!(
-                    "this needs true or false, and `{}` is neither",
+                    "expected true or false, found `{}`",
                     super::words::shown(&other.to_string())
                 ),
             )),

@@ -1,40 +1,41 @@
-//! An open struct: the one place where a field is named, typed, defaulted, checked, recorded and documented.
+//! Struct parsing. A single call declares a field's name, type, default and documentation, then validates and records
+//! its value.
 
 mod complaints;
 mod items;
 
 use super::context::Context;
-use super::place::Place;
-use super::problem::{Code, Problem};
+use super::diagnostic::{Code, Diagnostic};
 use super::raw::{Entry, Opened, Origin, Raw};
-use super::resolved::Ron;
+use super::resolved::RonValue;
 use super::sets::{Node, Set};
+use super::source_span::SourceSpan;
 use super::syntax;
 use super::variation::{FreeSetting, Variation};
 use super::vocabulary::{FieldDoc, Vocabulary};
 use super::words::{listed, shown};
 
-/// A struct whose fields are being read; or described, when there is nothing to read.
+/// A struct whose fields are being parsed, or only documented (describe mode).
 ///
-/// [`Fields::field`] names one, what may be written there, and what it means.
+/// [`Fields::field`] declares a field with its name, accepted values and description.
 pub struct Fields<'r> {
     pub(crate) cx: &'r Context<'r>,
     pub(crate) path: String,
     pub(crate) name: String,
-    /// What messages call it, if not by its name: `a scenario`.
+    /// The name used for the struct in diagnostics, if not its own name: `a scenario`.
     called: String,
-    pub(crate) place: Place,
-    /// Where to say that something is missing.
-    pub(crate) opening: Place,
+    pub(crate) place: SourceSpan,
+    /// The span at which missing fields are reported.
+    pub(crate) opening: SourceSpan,
     pub(crate) shape: Shape<'r>,
     pub(crate) sets: Vec<Set<'r>>,
     pub(crate) positional: bool,
-    /// The value is no struct, which is reported already: nothing is missing in it.
+    /// Whether the value was already reported as not being a struct. Suppresses missing-field errors.
     pub(crate) muted: bool,
     pub(crate) known: Vec<&'static str>,
-    /// What people write for a field that is called otherwise here: `heal`, and `restart`.
+    /// Commonly guessed field names, each with the actual name to suggest: `heal` and `restart`.
     pub(crate) meant: Vec<(&'static str, &'static str)>,
-    pub(crate) resolved: Vec<(&'static str, Ron)>,
+    pub(crate) resolved: Vec<(&'static str, RonValue)>,
 }
 
 pub(crate) enum Shape<'r> {
@@ -42,7 +43,7 @@ pub(crate) enum Shape<'r> {
     Items(Vec<Raw<'r>>),
 }
 
-/// What a field is taken for when it is not written.
+/// The behavior of a field when it is omitted.
 #[derive(Clone, Debug)]
 pub(crate) enum Absent {
     Required,
@@ -50,7 +51,7 @@ pub(crate) enum Absent {
     Nothing,
 }
 
-/// What may be written for a field, as documentation tells it.
+/// The values that a field accepts, as shown in the documentation.
 #[derive(Clone, Debug)]
 pub struct Notation {
     pub(crate) kind: String,
@@ -61,7 +62,7 @@ pub struct Notation {
 }
 
 impl Notation {
-    /// Of what has to be written, and is no choice.
+    /// Creates the notation of a required field with no named options.
     pub(crate) fn required(kind: impl Into<String>) -> Notation {
         Notation {
             kind: kind.into(),
@@ -72,7 +73,7 @@ impl Notation {
         }
     }
 
-    /// The same, but `default` is taken if nothing is written.
+    /// Makes the field optional, with the given default.
     pub(crate) fn or(self, default: impl Into<String>) -> Notation {
         let absent = Absent::Default(default.into());
         Notation { absent, ..self }
@@ -80,21 +81,23 @@ impl Notation {
 }
 
 impl<'r> Fields<'r> {
-    /// `EagerMulticast` of `EagerMulticast(relay: true)`; empty for a bare struct.
+    /// Returns the struct's name, such as `EagerMulticast` in `EagerMulticast(relay: true)`. Empty for an anonymous
+    /// struct.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Where the whole struct is written.
+    /// Returns the span of the whole struct.
     #[must_use]
-    pub fn place(&self) -> Place {
+    pub fn place(&self) -> SourceSpan {
         self.place
     }
 
-    /// Where a field is written, from its name to its end; the beginning of the struct if it is not.
+    /// Returns the span of a field from its name to the end of its value, or the start of the struct if the field is
+    /// omitted.
     #[must_use]
-    pub fn place_of(&self, name: &str) -> Place {
+    pub fn place_of(&self, name: &str) -> SourceSpan {
         let set = self.sets.iter().rev().find(|set| set.begins_with(name));
         match (set, self.entry(name)) {
             (Some(set), _) => set.place(),
@@ -103,7 +106,7 @@ impl<'r> Fields<'r> {
         }
     }
 
-    /// Is the field written, or set? Always when describing.
+    /// Returns whether the field is present in the file or set by an override. Always true in describe mode.
     #[must_use]
     pub fn has(&self, name: &str) -> bool {
         self.cx.describing()
@@ -111,31 +114,32 @@ impl<'r> Fields<'r> {
             || self.sets.iter().any(|set| set.begins_with(name))
     }
 
-    /// Are the fields only being described? Then every value is a stand-in.
+    /// Returns whether the fields are only being documented, in which case every value is a placeholder.
     #[must_use]
     pub fn describing(&self) -> bool {
         self.cx.describing()
     }
 
-    /// The arguments are given by position, `Uniform("1ms", "5ms")`, in the order of the calls that follow.
+    /// Declares that the arguments are positional, as in `Uniform("1ms", "5ms")`. They are matched in declaration
+    /// order.
     pub fn positional(&mut self) {
         self.positional = true;
     }
 
-    /// Who writes `other`, which is no field here, means `name`.
+    /// Suggests `name` when the input uses the unknown field `other`.
     pub(crate) fn meant(&mut self, other: &'static str, name: &'static str) {
         self.meant.push((other, name));
     }
 
-    /// Reports what only the caller can see.
-    pub fn report(&self, problem: Problem) {
+    /// Reports a diagnostic from the caller's own validation.
+    pub fn report(&self, problem: Diagnostic) {
         if !self.muted {
             self.cx.report(problem);
         }
     }
 
-    /// Fields without anything written.
-    fn blank(cx: &'r Context<'r>, path: String, opening: Place) -> Fields<'r> {
+    /// Creates a struct with no input.
+    fn blank(cx: &'r Context<'r>, path: String, opening: SourceSpan) -> Fields<'r> {
         Fields {
             cx,
             path,
@@ -153,11 +157,16 @@ impl<'r> Fields<'r> {
         }
     }
 
-    /// The outermost struct, which may have a name: `Scenario`.
-    pub(crate) fn top(cx: &'r Context<'r>, node: Node<'r>, place: Place, name: &str) -> Fields<'r> {
+    /// Opens the top-level struct, which may be named: `Scenario`.
+    pub(crate) fn top(
+        cx: &'r Context<'r>,
+        node: Node<'r>,
+        place: SourceSpan,
+        name: &str,
+    ) -> Fields<'r> {
         let base = Fields::blank(cx, String::new(), place);
         let field = name.to_lowercase();
-        // What is none is reported, and nothing is missing in it.
+        // If the value is not a struct, report only that and suppress missing-field errors.
         let mut fields = base
             .open(&field, node, &["", name], None)
             .unwrap_or(Fields {
@@ -168,7 +177,7 @@ impl<'r> Fields<'r> {
         fields
     }
 
-    /// The fields of one of the names that the field `name` offers, without anything written.
+    /// Returns the fields of `option`, one of the options of field `name`, with no input.
     pub(crate) fn blank_option(&self, name: &str, option: &str) -> Fields<'r> {
         Fields {
             name: option.to_owned(),
@@ -180,7 +189,7 @@ impl<'r> Fields<'r> {
         }
     }
 
-    /// Declares a field, and takes what is written for it. Reports it when it is missing and must not be.
+    /// Declares a field and returns its input. Reports an error if a required field is missing.
     pub(crate) fn take(
         &mut self,
         name: &'static str,
@@ -233,11 +242,11 @@ impl<'r> Fields<'r> {
             });
         }
         if matches!(notation.absent, Absent::Required) && !node.is_written() && !self.muted {
-            let title = format!("`{}` is missing", name);
-            let label = format!("{} needs it", self.itself());
+            let title = format!("missing field `{}`", name);
+            let label = format!("required by {}", self.itself());
             let note = format!("`{}`: {}", name, doc);
             self.cx.report(
-                Problem::error(Code::S103, self.opening, title)
+                Diagnostic::error(Code::S103, self.opening, title)
                     .label(label)
                     .note(note),
             );
@@ -245,7 +254,7 @@ impl<'r> Fields<'r> {
         node
     }
 
-    /// Named fields where positions are due, or the other way round.
+    /// Returns whether the input has named fields where positional ones are expected, or vice versa.
     fn is_misshapen(&self) -> bool {
         match &self.shape {
             Shape::Named(entries) => self.positional && !entries.is_empty(),
@@ -253,37 +262,39 @@ impl<'r> Fields<'r> {
         }
     }
 
-    /// The items of a list that has been read, each on one line with every default filled in.
+    /// Returns the items of a parsed list, each formatted on one line with all defaults filled in.
     pub(crate) fn item_lines(&self, name: &str) -> Vec<String> {
-        self.recorded(name).map(Ron::item_lines).unwrap_or_default()
+        self.recorded(name)
+            .map(RonValue::item_lines)
+            .unwrap_or_default()
     }
 
-    /// The resolved value of a field that has been read.
-    pub(crate) fn recorded(&self, name: &str) -> Option<&Ron> {
+    /// Returns the resolved value of a parsed field.
+    pub(crate) fn recorded(&self, name: &str) -> Option<&RonValue> {
         self.resolved
             .iter()
             .find(|(known, _)| *known == name)
             .map(|(_, ron)| ron)
     }
 
-    /// Where a field is written, if it is.
-    pub(crate) fn written_at(&self, name: &str) -> Option<Place> {
+    /// Returns the span of a field, if it is present.
+    pub(crate) fn written_at(&self, name: &str) -> Option<SourceSpan> {
         self.has(name).then(|| self.place_of(name))
     }
 
-    /// Notes the resolved value of a field.
-    pub(crate) fn record(&mut self, name: &'static str, ron: Ron) {
+    /// Records the resolved value of a field.
+    pub(crate) fn record(&mut self, name: &'static str, ron: RonValue) {
         self.resolved.push((name, ron));
     }
 
-    /// Notes what a field says that stands before another one.
-    pub(crate) fn record_before(&mut self, other: &str, name: &'static str, ron: Ron) {
+    /// Records the resolved value of a field, ordered before the field `other`.
+    pub(crate) fn record_before(&mut self, other: &str, name: &'static str, ron: RonValue) {
         let place = self.resolved.iter().position(|(known, _)| *known == other);
         let place = place.unwrap_or(self.resolved.len());
         self.resolved.insert(place, (name, ron));
     }
 
-    /// How messages call this struct.
+    /// Returns the name used for this struct in diagnostics.
     fn itself(&self) -> String {
         match (self.called.as_str(), self.name.as_str()) {
             ("", "") => format!("`{}`", self.path.rsplit('.').next().unwrap_or_default()),
@@ -292,18 +303,18 @@ impl<'r> Fields<'r> {
         }
     }
 
-    /// After the last field: reports what nobody asked for, and gives the resolved struct.
-    pub(crate) fn finish(self) -> Ron {
+    /// Reports unknown fields and returns the resolved struct. Call this after the last field.
+    pub(crate) fn finish(self) -> RonValue {
         if !self.cx.describing() {
             self.leftovers();
         }
         if self.positional || (self.resolved.is_empty() && !self.name.is_empty()) {
-            return Ron::Tuple(
+            return RonValue::Tuple(
                 self.name,
                 self.resolved.into_iter().map(|(_, ron)| ron).collect(),
             );
         }
-        Ron::Struct(self.name, self.resolved)
+        RonValue::Struct(self.name, self.resolved)
     }
 
     pub(crate) fn nested<T>(
@@ -312,7 +323,7 @@ impl<'r> Fields<'r> {
         node: Node<'r>,
         called: &str,
         read: impl FnOnce(&mut Fields<'_>) -> T,
-    ) -> (T, Ron) {
+    ) -> (T, RonValue) {
         let opened = self.open(name, node, &[""], None);
         let mut fields = opened.unwrap_or_else(|| Fields {
             muted: true,
@@ -330,7 +341,7 @@ impl<'r> Fields<'r> {
         options: &[&'static str],
         vocabulary: Option<&Vocabulary>,
         read: &mut impl FnMut(&mut Fields<'_>) -> T,
-    ) -> Option<(T, Ron)> {
+    ) -> Option<(T, RonValue)> {
         node.is_written().then_some(())?;
         let mut fields = self.open(name, node, options, vocabulary)?;
         fields.path = format!("{}.{}", fields.path, fields.name);
@@ -346,7 +357,7 @@ impl<'r> Fields<'r> {
         }
     }
 
-    /// Opens a struct with one of `names`; reports what is none.
+    /// Opens a struct named one of `names`, or reports an error.
     fn open(
         &self,
         field: &str,
@@ -384,11 +395,11 @@ impl<'r> Fields<'r> {
                 } else {
                     format!("one of {}", listed(names))
                 };
-                let title = format!("`{field}` has to be {expected}");
-                let problem = Problem::error(Code::S104, raw.place, title)
-                    .label(format!("this is {}", other.describe()));
+                let title = format!("`{field}` must be {expected}");
+                let problem = Diagnostic::error(Code::S104, raw.place, title)
+                    .label(format!("found {}", other.describe()));
                 self.cx
-                    .report(problem.note(format!("`stormglass explain {path}` tells more")));
+                    .report(problem.note(format!("for details, run `stormglass explain {path}`")));
                 return None;
             }
         };
@@ -419,43 +430,43 @@ impl<'r> Fields<'r> {
     }
 }
 
-/// A field whose value is being read.
+/// A field whose value is being parsed.
 #[derive(Clone, Copy)]
 pub struct At<'a, 'r> {
-    /// The struct that it belongs to.
+    /// The enclosing struct.
     pub(crate) f: &'a Fields<'r>,
     pub(crate) name: &'a str,
     pub(crate) doc: &'a str,
 }
 
 impl<'r> At<'_, 'r> {
-    /// The text of a value that has nothing inside.
+    /// Returns the raw text of a scalar. Reports overrides that address fields inside it.
     pub(crate) fn nothing_inside(self, node: Node<'r>) -> Option<Raw<'r>> {
         for set in &node.sets {
             let title = format!("`{}` has no field `{}`", self.name, shown(set.first()));
-            let problem = Problem::error(Code::S101, set.place(), title);
-            self.f.cx.report(problem.label("there is nothing inside"));
+            let problem = Diagnostic::error(Code::S101, set.place(), title);
+            self.f.cx.report(problem.label("this value has no fields"));
         }
         node.raw
     }
 
     /// Reports a value of the wrong type.
     pub(crate) fn wrong_type(self, raw: Raw<'_>, expected: &str, found: &str) {
-        let title = format!("`{}` has to be {expected}", self.name);
+        let title = format!("`{}` must be {expected}", self.name);
         let problem =
-            Problem::error(Code::S104, raw.place, title).label(format!("this is {found}"));
+            Diagnostic::error(Code::S104, raw.place, title).label(format!("found {found}"));
         self.report(problem);
     }
 
     /// Reports a value that is too small or too large.
     pub(crate) fn out_of_range(self, raw: Raw<'_>, found: &str, limits: &str) {
         let title = format!("`{}` is out of range", self.name);
-        let label = format!("this is {}, not {limits}", shown(found));
-        self.report(Problem::error(Code::S105, raw.place, title).label(label));
+        let label = format!("found {}, expected {limits}", shown(found));
+        self.report(Diagnostic::error(Code::S105, raw.place, title).label(label));
     }
 
-    /// Reports a problem, and says what the field means.
-    pub(crate) fn report(self, problem: Problem) {
+    /// Reports a diagnostic, with the field's description as a note.
+    pub(crate) fn report(self, problem: Diagnostic) {
         self.f.cx.report(match self.doc {
             "" => problem,
             doc => problem.note(format!("`{}`: {doc}", self.name)),

@@ -1,16 +1,16 @@
-//! Files that a scenario names: their content is a part of it, wherever they are.
+//! Files referenced by a scenario. A file's content, not its location, is part of the scenario.
 
 use std::fs;
 use std::io;
 use std::path::{Component, MAIN_SEPARATOR, Path, PathBuf};
 
-use sim_core::kernel::canonical::Fold;
+use sim_core::kernel::canonical::StableHasher;
 
+use super::diagnostic::{Code, Diagnostic};
 use super::fields::At;
 use super::forms::Leaf;
-use super::place::{Sources, normalize_newlines};
-use super::problem::{Code, Problem};
-use super::resolved::Ron;
+use super::resolved::RonValue;
+use super::source_span::{Sources, normalize_newlines};
 use super::units::bytes_text;
 use super::words::shown;
 
@@ -20,28 +20,28 @@ const LENGTH_MAX: u64 = 256 << 20;
 /// The file that marks a directory as an unpacked bundle.
 pub const BUNDLE_MANIFEST: &str = "stormglass.json";
 
-/// A file that a scenario names, and what is in it.
+/// A referenced file and its content.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NamedFile {
     pub(crate) name: FileName,
     pub(crate) text: String,
 }
 
-/// How a scenario names a file.
+/// A scenario's reference to a file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FileName {
-    /// As it is written: relative to the folder of the scenario.
+    /// The path as written, relative to the scenario's directory.
     pub(crate) written: String,
     found: Found,
-    /// Of the content.
+    /// Hash of the content.
     digest: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Found {
-    /// On the disk.
+    /// A file on disk.
     Outside(PathBuf),
-    /// Among the sources, under this name: the program brings it with it.
+    /// A built-in file, stored among the sources under this name.
     Inside(String),
 }
 
@@ -52,7 +52,7 @@ impl Default for Found {
 }
 
 impl FileName {
-    /// What a scenario in `folder` has to write to name the same file.
+    /// Returns the path by which a scenario in `folder` refers to the same file.
     pub(crate) fn seen_from(&self, folder: &Path) -> String {
         match &self.found {
             Found::Outside(path) => way(folder, path),
@@ -60,13 +60,13 @@ impl FileName {
         }
     }
 
-    /// A name that no other file has, with the ending that says what is in it.
+    /// Returns a unique file name that keeps the original extension.
     pub(crate) fn own_name(&self) -> String {
         let name = Path::new(&self.written).file_name().unwrap_or_default();
         format!("{}-{}", &self.content()[..6], name.to_string_lossy())
     }
 
-    /// Reads it once more.
+    /// Reads the file again.
     pub(crate) fn content_again(&self, sources: &Sources) -> io::Result<String> {
         let (text, name) = match &self.found {
             Found::Outside(path) => (text_of(path), path.display().to_string()),
@@ -83,20 +83,20 @@ impl FileName {
         match digest(&text) == self.digest {
             true => Ok(text),
             false => Err(io::Error::other(format!(
-                "{name}: this file was changed just now"
+                "{name}: the file changed after it was loaded"
             ))),
         }
     }
 
-    /// The content in place of the name: the same for the same content, wherever it is.
+    /// Returns an identifier that depends only on the file's content, not on its location.
     pub(crate) fn content(&self) -> String {
         format!("{:016x}", self.digest)
     }
 }
 
-/// A file with a text, relative to the scenario. A parameter may hold its name.
+/// Returns a form for the path of a text file, relative to the scenario. The path can come from a parameter.
 pub(crate) fn file() -> Leaf<NamedFile> {
-    let ron = |file: &NamedFile| Ron::File(file.name.clone());
+    let ron = |file: &NamedFile| RonValue::File(file.name.clone());
     Leaf::new("text", NamedFile::default(), ron, |at, raw| {
         let written = at.text(raw)?;
         let params = at.f.cx.params.borrow();
@@ -106,10 +106,10 @@ pub(crate) fn file() -> Leaf<NamedFile> {
     })
 }
 
-/// Reads a file beside the scenario, or one that the program brings with it. None if there is none, which is reported.
+/// Reads a built-in file or a file relative to the scenario. Reports an error and returns `None` on failure.
 fn read(at: At<'_, '_>, written: String) -> Option<NamedFile> {
     let (sources, path) = (at.f.cx.sources, at.f.cx.folder().join(&written));
-    // A scenario inside the program finds its files beside it, one that was written elsewhere by their whole names.
+    // A built-in scenario refers to built-in files by relative path. Other scenarios use their full names.
     let inside = || {
         let joined = path.to_str()?.replace(MAIN_SEPARATOR, "/");
         let names = [joined.as_str(), written.as_str()];
@@ -142,8 +142,8 @@ fn read(at: At<'_, '_>, written: String) -> Option<NamedFile> {
     };
     let (text, found) = read
         .map_err(|error| {
-            let title = format!("`{}` cannot be read", shown(&path.display().to_string()));
-            let problem = Problem::error(Code::S107, at.f.place_of(at.name), title);
+            let title = format!("cannot read `{}`", shown(&path.display().to_string()));
+            let problem = Diagnostic::error(Code::S107, at.f.place_of(at.name), title);
             at.f.report(problem.label(error.to_string()));
         })
         .ok()?;
@@ -153,7 +153,7 @@ fn read(at: At<'_, '_>, written: String) -> Option<NamedFile> {
             "the files of this scenario total more than {}",
             bytes_text(LENGTH_MAX)
         );
-        let problem = Problem::error(Code::S004, at.f.place_of(at.name), title);
+        let problem = Diagnostic::error(Code::S004, at.f.place_of(at.name), title);
         let help = "use smaller files, or reference each file fewer times";
         at.f.report(
             problem
@@ -171,12 +171,12 @@ fn read(at: At<'_, '_>, written: String) -> Option<NamedFile> {
 }
 
 fn digest(text: &str) -> u64 {
-    let mut fold = Fold::default();
-    fold.bytes(text.as_bytes());
-    fold.digest()
+    let mut fold = StableHasher::default();
+    fold.write_bytes(text.as_bytes());
+    fold.finish()
 }
 
-/// The text of a file that is no longer than it may be. What is no file, as a pipe, may have no end.
+/// Reads a regular file within the size limit. Rejects pipes and other special files, which may never end.
 fn text_of(path: &Path) -> io::Result<String> {
     // Fuzzer-generated paths must not reach the host's files.
     if cfg!(fuzzing) {
@@ -187,15 +187,16 @@ fn text_of(path: &Path) -> io::Result<String> {
         true if about.len() <= LENGTH_MAX => {
             return fs::read_to_string(path).map(normalize_newlines);
         }
-        true => format!("a file may have {}", bytes_text(LENGTH_MAX)),
-        false => "this is no file".to_owned(),
+        true => format!("file exceeds the size limit of {}", bytes_text(LENGTH_MAX)),
+        false => "not a regular file".to_owned(),
     };
     Err(io::Error::other(why))
 }
 
-/// The way from a folder to a file; the whole path if there is none.
+/// Returns the path of `file` relative to `folder`, or the absolute path if there is no relative one.
 fn way(folder: &Path, file: &Path) -> String {
-    // Above a link is another folder than its name says. But the file may be one: it is called as the scenario calls it.
+    // Resolve symlinks in directories, because `..` follows the link's target. Keep the file name as written, even if
+    // it is a symlink.
     let real = |folder: &Path| dunce::canonicalize(Path::new(".").join(folder));
     let above = file.parent().unwrap_or(Path::new(""));
     let (Ok(from), Ok(above)) = (real(folder), real(above)) else {
@@ -225,7 +226,7 @@ mod tests {
         assert_eq!(of("src", "Cargo.toml"), "../Cargo.toml");
         assert_eq!(of("", "Cargo.toml"), "Cargo.toml");
         assert_eq!(of("src/reader", "src/format/mod.rs"), "../format/mod.rs");
-        // From where nothing is there is no way.
+        // There is no relative path from a nonexistent directory.
         assert!(Path::new(&of("src/nowhere", "Cargo.toml")).is_absolute());
     }
 }

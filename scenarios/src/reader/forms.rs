@@ -1,35 +1,35 @@
-//! What may be written for a field: `whole(1..=20).or(3)`, `time()`, `list(text())`.
+//! Forms describe and parse the values that a field accepts: `whole(1..=20).or(3)`, `time()`, `list(text())`.
 
 use super::fields::{Absent, At, Fields, Notation};
-use super::place::Place;
 use super::raw::{Opened, Origin, Raw};
-use super::resolved::Ron;
+use super::resolved::RonValue;
 use super::sets::Node;
+use super::source_span::SourceSpan;
 use super::variation::{Variation, Varied};
 use super::vocabulary::Vocabulary;
 
-/// What may be written for a field, and what is made of it.
+/// A parser for a field's value, together with its documentation.
 pub trait Form: Sized {
-    /// What is made of it.
+    /// The parsed value.
     type Value;
 
-    /// What is told to people.
+    /// Returns the description of the accepted values.
     fn notation(&self) -> Notation;
 
-    /// What is written, and the same with every default filled in. None if nothing is, or if it is wrong, which is
-    /// reported.
-    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(Self::Value, Ron)>;
+    /// Parses the input and returns the value and its resolved RON, with all defaults filled in. Returns `None` if the
+    /// input is absent or invalid. Invalid input is reported.
+    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(Self::Value, RonValue)>;
 
-    /// What is taken if nothing is read, and how the resolved file says so.
-    fn instead(&mut self, at: At<'_, '_>) -> (Self::Value, Option<Ron>);
+    /// Returns the fallback value for absent or invalid input, and its resolved RON.
+    fn instead(&mut self, at: At<'_, '_>) -> (Self::Value, Option<RonValue>);
 
-    /// The same, and nothing if it is wrong.
+    /// Wraps the form so that it yields `None` for invalid input.
     fn checked(self) -> Optional<Self> {
         let absent = None;
         Optional { form: self, absent }
     }
 
-    /// The same with the place where it is written.
+    /// Wraps the form so that it also yields the value's source span.
     fn placed(self) -> Placed<Self> {
         Placed(self)
     }
@@ -47,16 +47,16 @@ pub trait Form: Sized {
 }
 
 impl Fields<'_> {
-    /// A field: its name, what may be written there, and what it means.
+    /// Declares and parses a field, given its name, form and description.
     ///
     /// ```ignore
-    /// let fanout = args.field("fanout", whole(1..=20).or(3), "how many others each node tells");
-    /// let order = args.field("order", one_of([Order::Random, Order::Fixed]), "whom it tells first");
-    /// let patience = args.optional("patience", time(), "how long it waits; without it, for ever");
+    /// let fanout = args.field("fanout", whole(1..=20).or(3), "Number of peers to gossip to");
+    /// let order = args.field("order", one_of([Order::Random, Order::Fixed]), "Order in which peers are selected");
+    /// let patience = args.optional("patience", time(), "Response timeout. Default: unlimited.");
     /// ```
     ///
-    /// If it is missing or wrong, that is reported and something stands in for it, so that reading goes on and all
-    /// mistakes are found in one go. A scenario with a mistake is never run.
+    /// If the field is missing or invalid, this reports an error and returns a placeholder, so that one pass finds all
+    /// errors. A scenario with errors is never run.
     pub fn field<F: Form>(
         &mut self,
         name: &'static str,
@@ -82,7 +82,7 @@ impl Fields<'_> {
             self.record(
                 name,
                 if is_default {
-                    Ron::Default(Box::new(ron))
+                    RonValue::Default(Box::new(ron))
                 } else if may_be_absent && is_written {
                     ron.chosen()
                 } else {
@@ -93,7 +93,7 @@ impl Fields<'_> {
         value
     }
 
-    /// A field that may be left out.
+    /// Declares and parses an optional field.
     pub fn optional<F: Form>(
         &mut self,
         name: &'static str,
@@ -105,22 +105,22 @@ impl Fields<'_> {
     }
 }
 
-/// A value with nothing inside that could be named: a number, a time, a choice.
+/// A form for a value with no fields, such as a number, a duration or an option name.
 pub struct Leaf<T> {
     pub(crate) notation: Notation,
     instead: T,
-    ron: Box<dyn Fn(&T) -> Ron>,
+    ron: Box<dyn Fn(&T) -> RonValue>,
     read: Box<ReadLeaf<T>>,
 }
 
 type ReadLeaf<T> = dyn for<'r> Fn(At<'_, 'r>, Node<'r>) -> Option<T>;
 
 impl<T: Clone> Leaf<T> {
-    /// `instead` stands in for what is wrong; `ron` says a value as a file does.
+    /// Creates a form. `instead` is the placeholder for invalid input, and `ron` converts a value to RON.
     pub(crate) fn new(
         kind: impl Into<String>,
         instead: T,
-        ron: impl Fn(&T) -> Ron + 'static,
+        ron: impl Fn(&T) -> RonValue + 'static,
         read: impl for<'r> Fn(At<'_, 'r>, Raw<'r>) -> Option<T> + 'static,
     ) -> Leaf<T> {
         Leaf::of_node(kind, instead, ron, move |at, node| {
@@ -128,11 +128,11 @@ impl<T: Clone> Leaf<T> {
         })
     }
 
-    /// The same, if there may be something inside.
+    /// Like `new`, but the parser also receives overrides that address parts of the value.
     pub(crate) fn of_node(
         kind: impl Into<String>,
         instead: T,
-        ron: impl Fn(&T) -> Ron + 'static,
+        ron: impl Fn(&T) -> RonValue + 'static,
         read: impl for<'r> Fn(At<'_, 'r>, Node<'r>) -> Option<T> + 'static,
     ) -> Leaf<T> {
         Leaf {
@@ -143,14 +143,14 @@ impl<T: Clone> Leaf<T> {
         }
     }
 
-    /// The same, with what the names to choose from mean.
+    /// Attaches descriptions of the options.
     #[must_use]
     pub fn explained(mut self, words: &'static Vocabulary) -> Leaf<T> {
         self.notation.vocabulary = Some(words);
         self
     }
 
-    /// `default`, if nothing is written.
+    /// Sets the default value.
     #[must_use]
     pub fn or(mut self, default: T) -> Leaf<T> {
         self.notation.absent = Absent::Default((self.ron)(&default).line());
@@ -166,13 +166,13 @@ impl<T: Clone> Form for Leaf<T> {
         self.notation.clone()
     }
 
-    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(T, Ron)> {
+    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(T, RonValue)> {
         let value = (self.read)(at, node)?;
         let ron = (self.ron)(&value);
         Some((value, ron))
     }
 
-    fn instead(&mut self, _: At<'_, '_>) -> (T, Option<Ron>) {
+    fn instead(&mut self, _: At<'_, '_>) -> (T, Option<RonValue>) {
         (self.instead.clone(), Some((self.ron)(&self.instead)))
     }
 }
@@ -181,7 +181,7 @@ impl<T: Clone> Form for Leaf<T> {
 #[derive(Debug)]
 pub struct Optional<F> {
     form: F,
-    /// None if the form itself says what is taken for nothing.
+    /// `None` if the inner form defines the default.
     absent: Option<Absent>,
 }
 
@@ -194,7 +194,7 @@ impl<F: Form> Form for Optional<F> {
         Notation { absent, ..notation }
     }
 
-    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(Self::Value, Ron)> {
+    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(Self::Value, RonValue)> {
         if self.absent.is_some() && !node.is_written() && !at.f.describing() {
             return None;
         }
@@ -202,7 +202,7 @@ impl<F: Form> Form for Optional<F> {
         Some((Some(value), ron))
     }
 
-    fn instead(&mut self, _: At<'_, '_>) -> (Self::Value, Option<Ron>) {
+    fn instead(&mut self, _: At<'_, '_>) -> (Self::Value, Option<RonValue>) {
         (None, None)
     }
 }
@@ -212,19 +212,19 @@ impl<F: Form> Form for Optional<F> {
 pub struct Placed<F>(F);
 
 impl<F: Form> Form for Placed<F> {
-    type Value = (Place, F::Value);
+    type Value = (SourceSpan, F::Value);
 
     fn notation(&self) -> Notation {
         self.0.notation()
     }
 
-    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(Self::Value, Ron)> {
+    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(Self::Value, RonValue)> {
         let place = node.raw.map_or(at.f.opening, |raw| raw.place);
         let (value, ron) = self.0.read(at, node)?;
         Some(((place, value), ron))
     }
 
-    fn instead(&mut self, at: At<'_, '_>) -> (Self::Value, Option<Ron>) {
+    fn instead(&mut self, at: At<'_, '_>) -> (Self::Value, Option<RonValue>) {
         let (value, ron) = self.0.instead(at);
         ((at.f.opening, value), ron)
     }
@@ -236,14 +236,15 @@ pub struct Structure<R> {
     read: R,
 }
 
-/// A struct without a name, which `read` reads; if it is not written, all its defaults.
+/// Returns a form for an anonymous struct that is parsed by `read`. If the struct is omitted, all its fields take their
+/// defaults.
 pub fn structure<T, R: FnMut(&mut Fields<'_>) -> T>(read: R) -> Structure<R> {
     let itself = "";
     Structure { itself, read }
 }
 
 impl<R> Structure<R> {
-    /// What messages call it, if not by the name of its field: `a job of the workload`.
+    /// Sets the name used in diagnostics instead of the field name: `a job of the workload`.
     pub(crate) fn called(self, itself: &'static str) -> Structure<R> {
         Structure { itself, ..self }
     }
@@ -256,11 +257,11 @@ impl<T, R: FnMut(&mut Fields<'_>) -> T> Form for Structure<R> {
         Notation::required("struct").or("()")
     }
 
-    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(T, Ron)> {
+    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(T, RonValue)> {
         Some(at.f.nested(at.name, node, self.itself, &mut self.read))
     }
 
-    fn instead(&mut self, at: At<'_, '_>) -> (T, Option<Ron>) {
+    fn instead(&mut self, at: At<'_, '_>) -> (T, Option<RonValue>) {
         let (value, ron) =
             at.f.nested(at.name, Node::default(), self.itself, &mut self.read);
         (value, Some(ron))
@@ -275,8 +276,8 @@ pub struct Built<R> {
     read: R,
 }
 
-/// One of several names with arguments, which `read` reads: it meets one of `names` as the name of its fields, and all of
-/// them one after the other when they are described.
+/// Returns a form for one of `names` with arguments, like an enum variant. `read` parses the arguments and gets the
+/// selected name from [`Fields`]. In describe mode, `read` is called once for each name.
 pub fn built<T, R>(names: &[&'static str], read: R) -> Built<R>
 where
     R: FnMut(&mut Fields<'_>) -> T,
@@ -302,14 +303,14 @@ impl<R> Built<R> {
         }
     }
 
-    /// What `default` says in RON, if nothing is written.
+    /// Sets the default, written in RON.
     #[must_use]
     pub fn or(self, default: &'static str) -> Built<R> {
         let default = Some(default);
         Built { default, ..self }
     }
 
-    /// What `of` makes of it.
+    /// Maps the parsed value with `of`.
     pub(crate) fn map<T, U>(mut self, of: fn(T) -> U) -> Built<impl FnMut(&mut Fields<'_>) -> U>
     where
         R: FnMut(&mut Fields<'_>) -> T,
@@ -322,7 +323,7 @@ impl<R> Built<R> {
         }
     }
 
-    /// Only those of the names that are among `names`.
+    /// Restricts the options to those in `names`.
     pub(crate) fn only(mut self, names: &[&str]) -> Built<R> {
         self.names.retain(|name| names.contains(name));
         self
@@ -343,14 +344,14 @@ impl<T, R: FnMut(&mut Fields<'_>) -> T> Form for Built<R> {
         }
     }
 
-    fn read<'r>(&mut self, at: At<'_, 'r>, mut node: Node<'r>) -> Option<(T, Ron)> {
+    fn read<'r>(&mut self, at: At<'_, 'r>, mut node: Node<'r>) -> Option<(T, RonValue)> {
         if at.f.describing() {
             let read = &mut self.read;
             let described = self
                 .names
                 .iter()
                 .map(|name| read(&mut at.f.blank_option(at.name, name)));
-            return Some((described.last()?, Ron::Leaf(String::new())));
+            return Some((described.last()?, RonValue::Leaf(String::new())));
         }
         if let (None, Some(text)) = (node.raw, self.default) {
             node.raw = Some(Raw {
@@ -362,8 +363,8 @@ impl<T, R: FnMut(&mut Fields<'_>) -> T> Form for Built<R> {
         at.f.constructed(at.name, node, &self.names, self.vocabulary, &mut self.read)
     }
 
-    /// What the first of the names stands for when nothing is written in it.
-    fn instead(&mut self, at: At<'_, '_>) -> (T, Option<Ron>) {
+    /// Falls back to the first option with no arguments.
+    fn instead(&mut self, at: At<'_, '_>) -> (T, Option<RonValue>) {
         let name = self.names.first().copied().unwrap_or_default();
         let mut fields = at.f.blank_option(at.name, name);
         fields.muted = true;
@@ -375,20 +376,20 @@ impl<T, R: FnMut(&mut Fields<'_>) -> T> Form for Built<R> {
 pub struct List<F: Form> {
     item: F,
     absent: Absent,
-    default: (Vec<F::Value>, Ron),
+    default: (Vec<F::Value>, RonValue),
 }
 
-/// A list; empty if nothing is written. An item that is wrong is left out.
+/// Returns a form for a list, which is empty by default. Invalid items are skipped.
 pub fn list<F: Form>(item: F) -> List<F> {
     List {
         item,
         absent: Absent::Default("[]".to_owned()),
-        default: (Vec::new(), Ron::List(Vec::new())),
+        default: (Vec::new(), RonValue::List(Vec::new())),
     }
 }
 
 impl<F: Form> List<F> {
-    /// The same, but something has to be written.
+    /// Makes the list required.
     #[must_use]
     pub fn required(self) -> List<F> {
         let absent = Absent::Required;
@@ -397,10 +398,10 @@ impl<F: Form> List<F> {
 }
 
 impl<T: Clone> List<Leaf<T>> {
-    /// `default`, if nothing is written, or an empty list.
+    /// Uses `default` if the list is omitted or empty.
     #[must_use]
     pub fn or(self, default: &[T]) -> List<Leaf<T>> {
-        let ron = Ron::List(default.iter().map(&self.item.ron).collect());
+        let ron = RonValue::List(default.iter().map(&self.item.ron).collect());
         List {
             absent: Absent::Default(ron.line()),
             default: (default.to_vec(), ron),
@@ -414,7 +415,7 @@ impl<F: Form> Form for List<F> {
 
     fn notation(&self) -> Notation {
         let notation = self.item.notation();
-        // `whole number, 1 to 10`: the limits are those of each.
+        // Drop the per-item limits, as in `integer, 1 to 10`.
         let one = notation.kind.split(',').next().unwrap_or_default();
         let kind = match one {
             "one of" => "list of".to_owned(),
@@ -428,7 +429,7 @@ impl<F: Form> Form for List<F> {
         }
     }
 
-    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(Self::Value, Ron)> {
+    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(Self::Value, RonValue)> {
         let items = match at.f.describing() {
             true => vec![node],
             false => at.f.items(at.name, node),
@@ -437,27 +438,28 @@ impl<F: Form> Form for List<F> {
             .into_iter()
             .filter_map(|item| self.item.read(at, item));
         let (values, rons): (Vec<_>, Vec<_>) = read.unzip();
-        (!values.is_empty()).then_some((values, Ron::List(rons)))
+        (!values.is_empty()).then_some((values, RonValue::List(rons)))
     }
 
-    fn instead(&mut self, _: At<'_, '_>) -> (Self::Value, Option<Ron>) {
-        let nothing = (Vec::new(), Ron::List(Vec::new()));
+    fn instead(&mut self, _: At<'_, '_>) -> (Self::Value, Option<RonValue>) {
+        let nothing = (Vec::new(), RonValue::List(Vec::new()));
         let (values, ron) = std::mem::replace(&mut self.default, nothing);
         (values, Some(ron))
     }
 }
 
-/// A plain value, or a name with arguments.
+/// A form for either a plain value or a name with arguments.
 pub(crate) struct Either<T, L, R> {
     plain: Leaf<L>,
     of: fn(L) -> T,
     built: Built<R>,
-    /// Is the second meant by this name?
+    /// Returns whether the input selects the form with arguments.
     is_built: fn(Raw<'_>, &str) -> bool,
     vocabulary: &'static Vocabulary,
 }
 
-/// `of` what is `plain`, or what is `built`; the first of the vocabulary's names stands for all that is plain.
+/// Returns a form that accepts `plain` (mapped with `of`) or `built`. The first name in the vocabulary represents the
+/// plain form.
 pub(crate) fn either<T, L, R>(
     vocabulary: &'static Vocabulary,
     plain: Leaf<L>,
@@ -488,7 +490,7 @@ impl<T, L: Clone, R: FnMut(&mut Fields<'_>) -> T> Form for Either<T, L, R> {
         }
     }
 
-    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(T, Ron)> {
+    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(T, RonValue)> {
         let is_built = match node.raw.map(|raw| (raw, raw.open())) {
             Some((raw, Opened::Struct(name, _) | Opened::Tuple(name, _))) => {
                 (self.is_built)(raw, name)
@@ -502,7 +504,7 @@ impl<T, L: Clone, R: FnMut(&mut Fields<'_>) -> T> Form for Either<T, L, R> {
         Some(((self.of)(value), ron))
     }
 
-    fn instead(&mut self, at: At<'_, '_>) -> (T, Option<Ron>) {
+    fn instead(&mut self, at: At<'_, '_>) -> (T, Option<RonValue>) {
         let (value, ron) = self.plain.instead(at);
         ((self.of)(value), ron)
     }

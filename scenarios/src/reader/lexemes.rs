@@ -1,41 +1,41 @@
-//! The words, numbers and signs of expressions and sentences.
+//! The lexer for expressions and assertions.
 
 use super::rate::RATE_UNITS;
 use std::ops::Range;
 
-/// Up to here every whole number is an `f64`.
+/// The bound up to which `f64` represents every integer exactly (2⁵³).
 pub(crate) const WHOLE_MAX: f64 = 9_007_199_254_740_992.0;
 
-/// The same, as an integer.
+/// `WHOLE_MAX` as an integer.
 pub(crate) const WHOLE_LITERAL_MAX: u64 = 1 << 53;
 
-/// Why an expression has no value.
+/// An error from evaluating an expression.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum ExprError {
-    /// Something is wrong with these bytes of it.
+    /// An error in this byte range, with its message.
     Wrong(Range<usize>, String),
-    /// This name stands for nothing.
+    /// An undefined name.
     Unknown(Range<usize>, String),
-    /// A parameter that it uses has no value, which is reported where the parameter is.
+    /// The expression uses an invalid parameter. The error is reported at that parameter's definition.
     Elsewhere,
 }
 
-/// Longer signs first.
+/// Operators and punctuation, longest first.
 const SIGNS: [&str; 14] = [
     "<=", ">=", "==", "!=", "<", ">", "+", "-", "*", "/", "%", "(", ")", ",",
 ];
 
-/// A token of an expression or a sentence.
+/// A token of an expression or assertion.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Token<'t> {
     Number(f64),
-    /// A number that runs into letters, such as `5ms`, and `10Mbit/s`.
+    /// A number with a unit suffix, such as `5ms` or `10Mbit/s`.
     Measure(&'t str),
     Name(&'t str),
     Sign(&'static str),
 }
 
-/// Splits a text into tokens, each with its range.
+/// Splits `text` into tokens with their byte ranges.
 pub(crate) fn tokens(text: &str) -> Result<Vec<(Token<'_>, Range<usize>)>, ExprError> {
     let mut out = Vec::new();
     let mut at = 0;
@@ -55,7 +55,7 @@ pub(crate) fn tokens(text: &str) -> Result<Vec<(Token<'_>, Range<usize>)>, ExprE
                 Err(_) => {
                     let word = name_length(rest).max(length);
                     if !rest[length..].starts_with(|c: char| c.is_alphabetic()) && length > 0 {
-                        return Err(ExprError::Wrong(range, "this is not a number".to_owned()));
+                        return Err(ExprError::Wrong(range, "invalid number".to_owned()));
                     }
                     let word = word.max(1);
                     (Token::Measure(&rest[..word]), word)
@@ -75,12 +75,12 @@ pub(crate) fn tokens(text: &str) -> Result<Vec<(Token<'_>, Range<usize>)>, ExprE
                 _ => "",
             };
             let message = format!(
-                "`{}` makes no sense here{hint}",
+                "unexpected `{}`{hint}",
                 super::words::shown(&first.to_string())
             );
             return Err(ExprError::Wrong(at..at + first.len_utf8(), message));
         };
-        // `5ms`: a number right before letters is a measure.
+        // Letters directly after a number are its unit, as in `5ms`.
         let run = unit_length(&rest[length..]);
         if matches!(token, Token::Number(_)) && run > 0 {
             let end = length + run;
@@ -99,7 +99,7 @@ fn name_length(rest: &str) -> usize {
         .unwrap_or(rest.len())
 }
 
-/// As a name, but a rate ends with `/s`.
+/// Returns the length of a unit: an identifier, followed by `/s` for a rate.
 fn unit_length(rest: &str) -> usize {
     let length = name_length(rest);
     let with_second = length + "/s".len();
@@ -110,7 +110,7 @@ fn unit_length(rest: &str) -> usize {
     }
 }
 
-/// Digits, a point and digits, an exponent. `1..3` and `1e` are not numbers: they end before what does not fit.
+/// Returns the length of a number with an optional fraction and exponent. In `1..3` and `1e`, the number is just `1`.
 fn number_length(rest: &str) -> usize {
     let bytes = rest.as_bytes();
     let digits = |mut at: usize| {
@@ -140,15 +140,12 @@ fn checked_literal(text: &str, number: f64, range: Range<usize>) -> Result<f64, 
             .parse::<u64>()
             .is_ok_and(|exact| exact > WHOLE_LITERAL_MAX);
     if !number.is_finite() || inexact || (whole && number > WHOLE_MAX) {
-        return Err(ExprError::Wrong(
-            range,
-            "this number is too large".to_owned(),
-        ));
+        return Err(ExprError::Wrong(range, "number is too large".to_owned()));
     }
     Ok(number)
 }
 
-/// The names that an expression uses, functions included; none if it is no expression.
+/// Returns the names that an expression uses, including functions. Empty if `text` is not an expression.
 pub(crate) fn names(text: &str) -> Vec<&str> {
     let tokens = tokens(text).unwrap_or_default();
     tokens
@@ -163,7 +160,8 @@ pub(crate) fn names(text: &str) -> Vec<&str> {
         .collect()
 }
 
-/// Is this to be worked out, and no amount that is written wrong as `5 sec` is? It has a sign between its parts.
+/// Returns whether `text` contains an operator, which distinguishes an expression from a malformed amount such as
+/// `5 sec`.
 pub(crate) fn is_computed(text: &str) -> bool {
     let tokens = tokens(text).unwrap_or_default();
     let mut signs = tokens.iter().enumerate();
@@ -174,7 +172,8 @@ pub(crate) fn is_computed(text: &str) -> bool {
     })
 }
 
-/// Does the text name a file, as `graph.txt` and `graphs/ring-8.csv` do? No expression has a point between names.
+/// Returns whether `text` is a file name, such as `graph.txt` or `graphs/ring-8.csv`. Expressions never have a dot
+/// between names.
 pub(crate) fn is_file(text: &str) -> bool {
     let fits = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-' | '.' | '/');
     let parts = text.rsplit_once('.');
@@ -182,7 +181,7 @@ pub(crate) fn is_file(text: &str) -> bool {
         && parts.is_some_and(|(name, ending)| is_name(ending) && !name.ends_with('.'))
 }
 
-/// Does the text consist of one name only?
+/// Returns whether `text` is a single identifier.
 pub(crate) fn is_name(text: &str) -> bool {
     text.starts_with(|c: char| c.is_alphabetic() || c == '_') && name_length(text) == text.len()
 }

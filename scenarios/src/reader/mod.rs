@@ -1,28 +1,28 @@
-//! The general reader: texts in RON, expressions over parameters, fields with their places, and what is wrong with them.
+//! The generic parser: RON syntax, expressions over parameters, fields with source spans, and diagnostics.
 //!
-//! It knows nothing of networks, faults or protocols: these words are declared in [`crate::format`].
+//! This module is independent of networks, faults and protocols, which are declared in [`crate::format`].
 
 pub(crate) mod amount;
 pub(crate) mod choices;
 pub(crate) mod codes;
 pub(crate) mod context;
+pub(crate) mod diagnostic;
 pub(crate) mod expr;
 pub(crate) mod fields;
 pub(crate) mod file;
 pub(crate) mod forms;
-pub(crate) mod habits;
-pub(crate) mod leaves;
+pub(crate) mod hints;
 pub(crate) mod lexemes;
 pub(crate) mod params;
-pub(crate) mod place;
 pub(crate) mod places_and_names;
-pub(crate) mod problem;
 pub(crate) mod range;
 pub(crate) mod rate;
 pub(crate) mod raw;
 pub(crate) mod render;
 pub(crate) mod resolved;
+pub(crate) mod scalars;
 pub(crate) mod sets;
+pub(crate) mod source_span;
 pub(crate) mod syntax;
 pub(crate) mod tokens;
 pub(crate) mod units;

@@ -1,21 +1,22 @@
-//! The declaration of `params`, and how they are worked out.
+//! Parsing and evaluation of `params`.
 
 use super::amount::Amount;
 use super::context::{Context, Param};
+use super::diagnostic::{Code, Diagnostic, Edits};
 use super::expr::{self, Value};
 use super::fields::{Fields, Notation};
-use super::place::Place;
-use super::problem::{Code, Edits, Problem};
 use super::range::range;
 use super::raw::{Entry, Opened, Raw};
-use super::resolved::Ron;
+use super::resolved::RonValue;
 use super::sets::Node;
+use super::source_span::SourceSpan;
 use super::words::{listed_or_none, shown};
 
-/// The parameters, resolved; afterwards expressions can be read.
+/// Parses and resolves the parameters. Call this before parsing any expression.
 pub(crate) fn params(f: &mut Fields<'_>) -> Vec<(String, String)> {
-    let notation = Notation::required("map of numbers, texts, true or false").or("{}");
-    let doc = "names for what is to be varied: numbers, times, sizes, rates, names, files; another text is an expression over the others";
+    let notation = Notation::required("map of numbers, strings or booleans").or("{}");
+    let doc = "Named values that can be overridden or swept: numbers, durations, sizes, rates, names or files. Any other \
+        string is an expression over the other parameters.";
     let node = f.take("params", notation, doc);
     let written = written_params(f, node);
     f.cx.resolve_params(written);
@@ -24,33 +25,34 @@ pub(crate) fn params(f: &mut Fields<'_>) -> Vec<(String, String)> {
     for param in &f.cx.params.borrow().0 {
         if let Some(value) = &param.value {
             let ron = match value {
-                Value::Text(_) | Value::Amount(_) => Ron::text(&value.to_string()),
-                Value::Number(_) | Value::Bool(_) => Ron::Leaf(value.to_string()),
+                Value::Text(_) | Value::Amount(_) => RonValue::text(&value.to_string()),
+                Value::Number(_) | Value::Bool(_) => RonValue::Leaf(value.to_string()),
             };
             entries.push((param.name.clone(), ron));
             resolved.push((param.name.clone(), value.to_string()));
         }
     }
-    f.record("params", Ron::Map(entries));
+    f.record("params", RonValue::Map(entries));
     resolved
 }
 
-fn written_params<'r>(f: &Fields<'r>, node: Node<'r>) -> Vec<(String, Place, Raw<'r>)> {
-    let mut params: Vec<(String, Place, Raw<'r>)> = Vec::new();
+fn written_params<'r>(f: &Fields<'r>, node: Node<'r>) -> Vec<(String, SourceSpan, Raw<'r>)> {
+    let mut params: Vec<(String, SourceSpan, Raw<'r>)> = Vec::new();
     let entries = f.entries("params", &node, "{ \"n\": 5 }", |problem, raw, found| {
         f.cx.params_unread.set(true);
         match found {
-            Opened::Struct("", fields) => problem.help(
-                "write curly brackets, and the names in quotes",
-                as_map(raw, &fields),
-            ),
+            Opened::Struct("", fields) => {
+                problem.help("use braces and quote the names", as_map(raw, &fields))
+            }
             _ => problem,
         }
     });
     for entry in entries {
         if params.len() == PARAMS_MAX {
-            let title = format!("there are more than {PARAMS_MAX} parameters");
-            f.cx.report(Problem::error(Code::S004, entry.key_place, title).label("one too many"));
+            let title = format!("more than {PARAMS_MAX} parameters");
+            f.cx.report(
+                Diagnostic::error(Code::S004, entry.key_place, title).label("exceeds the limit"),
+            );
             break;
         }
         let reserved = expr::FUNCTIONS.contains(&entry.key.as_str())
@@ -60,21 +62,21 @@ fn written_params<'r>(f: &Fields<'r>, node: Node<'r>) -> Vec<(String, Place, Raw
             );
         if !entry.sound {
             f.cx.params_unread.set(true);
-            let title = "the name of a parameter is a text";
-            let problem = Problem::error(Code::S104, entry.key_place, title);
-            let name = Ron::text(&shown(&entry.key)).line();
+            let title = "parameter names must be quoted";
+            let problem = Diagnostic::error(Code::S104, entry.key_place, title);
+            let name = RonValue::text(&shown(&entry.key)).line();
             let edits = vec![(entry.key_place.range(), name)];
-            let problem = problem.label("this is a name");
-            f.cx.report(problem.help("put it in quotes", edits));
+            let problem = problem.label("missing quotes");
+            f.cx.report(problem.help("add quotes", edits));
         } else if !super::lexemes::is_name(&entry.key) || reserved || entry.key.len() > 64 {
-            let title = format!("`{}` cannot be the name of a parameter", shown(&entry.key));
+            let title = format!("invalid parameter name `{}`", shown(&entry.key));
             f.cx.report(
-                Problem::error(Code::S104, entry.key_place, title)
-                    .label("letters, digits and `_`, and no word of expressions"),
+                Diagnostic::error(Code::S104, entry.key_place, title)
+                    .label("use letters, digits and `_`, and avoid reserved words"),
             );
         } else if let Some((_, first, _)) = params.iter().find(|(name, _, _)| *name == entry.key) {
             let what = format!("`{}`", shown(&entry.key));
-            f.cx.report(Problem::twice(&what, entry.key_place, *first));
+            f.cx.report(Diagnostic::twice(&what, entry.key_place, *first));
         } else {
             let place = entry.place();
             params.push((entry.key, place, entry.value));
@@ -85,17 +87,17 @@ fn written_params<'r>(f: &Fields<'r>, node: Node<'r>) -> Vec<(String, Place, Raw
             Some(param) if set.inner().is_whole() => match without_unit(param.2, set.raw) {
                 None => (param.1, param.2) = (set.raw.place, set.raw),
                 Some(with_unit) => {
-                    let title = format!("`{}` is an amount with a unit", shown(set.first()));
-                    let problem = Problem::error(Code::S104, set.raw.place, title);
+                    let title = format!("`{}` requires a unit", shown(set.first()));
+                    let problem = Diagnostic::error(Code::S104, set.raw.place, title);
                     let edits = vec![(set.raw.place.range(), with_unit.clone())];
-                    let problem = problem.label("this has none");
-                    f.cx.report(problem.help(format!("do you mean `{with_unit}`?"), edits));
+                    let problem = problem.label("missing unit");
+                    f.cx.report(problem.help(format!("did you mean `{with_unit}`?"), edits));
                 }
             },
             _ => {
-                let title = format!("there is no parameter `{}`", shown(set.first()));
-                let problem =
-                    Problem::error(Code::S102, set.place(), title).label("unknown parameter");
+                let title = format!("unknown parameter `{}`", shown(set.first()));
+                let problem = Diagnostic::error(Code::S102, set.place(), title)
+                    .label("not defined in `params`");
                 let names = || params.iter().map(|(name, _, _)| name.as_str());
                 let problem = problem.suggest(set.first(), names());
                 let known = listed_or_none(names());
@@ -106,7 +108,7 @@ fn written_params<'r>(f: &Fields<'r>, node: Node<'r>) -> Vec<(String, Place, Raw
     params
 }
 
-/// If a plain number comes in the place of an amount: the same with the unit that this has.
+/// If a plain number overrides an amount, returns the number with that amount's unit.
 fn without_unit(before: Raw<'_>, now: Raw<'_>) -> Option<String> {
     let Opened::Text(before) = before.open() else {
         return None;
@@ -122,11 +124,11 @@ fn without_unit(before: Raw<'_>, now: Raw<'_>) -> Option<String> {
     Some(format!("{number}{unit}"))
 }
 
-/// The edits that make a map of a struct.
+/// Returns the edits that convert a struct to a map.
 fn as_map(raw: Raw<'_>, fields: &[Entry<'_>]) -> Edits {
-    let Place { start, end, .. } = raw.place;
+    let SourceSpan { start, end, .. } = raw.place;
     let names = fields.iter().map(|field| {
-        let name = Ron::text(&shown(&field.key)).line();
+        let name = RonValue::text(&shown(&field.key)).line();
         (field.key_place.range(), name)
     });
     let mut edits = vec![(start..start + 1, "{".to_owned())];
@@ -136,8 +138,8 @@ fn as_map(raw: Raw<'_>, fields: &[Entry<'_>]) -> Edits {
 }
 
 impl Context<'_> {
-    /// Works out the parameters, which may refer to each other in any order.
-    fn resolve_params(&self, entries: Vec<(String, Place, Raw<'_>)>) {
+    /// Evaluates the parameters, which may refer to each other in any order.
+    fn resolve_params(&self, entries: Vec<(String, SourceSpan, Raw<'_>)>) {
         let mut open: Vec<Raw<'_>> = Vec::new();
         for (name, place, raw) in entries {
             let value = match raw.open() {
@@ -145,12 +147,12 @@ impl Context<'_> {
                 Opened::Number => self.float(raw, raw.text).map(Value::Number),
                 Opened::Text(text) => Amount::read(&text).map(Value::Amount),
                 other => {
-                    let label = format!("this is {}", other.describe());
+                    let label = format!("found {}", other.describe());
                     let title = format!(
-                        "parameter `{}` has to be a number, a text, true or false",
+                        "parameter `{}` must be a number, a string or a boolean",
                         shown(&name)
                     );
-                    self.report(Problem::error(Code::S104, raw.place, title).label(label));
+                    self.report(Diagnostic::error(Code::S104, raw.place, title).label(label));
                     None
                 }
             };
@@ -189,12 +191,11 @@ impl Context<'_> {
                 let other = self.params.borrow().names().position(|known| known == name);
                 let Some(other) = other else { continue };
                 if states[other] == State::Busy {
-                    let title = format!("parameter `{}` is defined by itself", shown(name));
+                    let title = format!("parameter `{}` depends on itself", shown(name));
                     self.report(
-                        Problem::error(Code::S112, raw.place, title)
-                            .label("this goes round in a circle"),
+                        Diagnostic::error(Code::S112, raw.place, title).label("cyclic definition"),
                     );
-                    // Whoever meets a parameter without a value says nothing further.
+                    // Leave the parameter without a value, so that its uses report no further errors.
                     states[index] = State::Done;
                     return;
                 }
@@ -204,7 +205,7 @@ impl Context<'_> {
                 && self.params.borrow().get(&text).is_none()
                 && !matches!(text.as_str(), "true" | "false")
                 || super::lexemes::is_file(&text);
-            // Nobody writes `1-2` for -1.
+            // Treat `1-2` as a range, not as a subtraction.
             let value = if unknown || range(&text).is_some() {
                 Some(Value::Text(text))
             } else {
@@ -216,7 +217,7 @@ impl Context<'_> {
     }
 }
 
-/// More parameters are refused: each is looked up in a list.
+/// Maximum number of parameters. Lookup is a linear search.
 const PARAMS_MAX: usize = 200;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,17 +1,17 @@
-//! Fields of which some go by their names and others by their places: RON has both forms, and not one of both.
+//! Detects a mix of named and positional fields, which RON does not allow.
 
 use std::ops::Range;
 
-use super::place::Place;
-use super::problem::{Code, Problem};
+use super::diagnostic::{Code, Diagnostic};
+use super::source_span::SourceSpan;
 use super::tokens::{Token, Tokens};
 
-/// What stands between two commas: its first token, and whether that is a name.
+/// A comma-separated item: its first token, and whether it is named.
 #[derive(Clone, Debug)]
 struct Item {
     first: Range<usize>,
     kind: Kind,
-    /// Tokens so far, what stands in brackets left out.
+    /// Number of tokens so far, excluding those in nested brackets.
     tokens: usize,
 }
 
@@ -21,11 +21,11 @@ enum Kind {
     Named,
     /// `"5ms"`, `3`, `All`, `[1, 2]`
     Value,
-    /// A word that may be a name whose colon is missing.
+    /// An identifier that may be a field name with a missing colon.
     Unclear,
 }
 
-/// An open bracket, the word before it, and its items.
+/// An open bracket, the identifier before it, and its items.
 struct Bracket {
     sign: Range<usize>,
     name: Option<Range<usize>>,
@@ -67,32 +67,32 @@ impl Bracket {
     }
 }
 
-/// What is wrong with the innermost brackets around byte `at`, if it is this.
+/// Returns a diagnostic if the innermost brackets around byte `at` mix named and positional items.
 pub(super) fn mixed(
     text: &str,
     at: usize,
-    place: &dyn Fn(Range<usize>) -> Place,
-) -> Option<Problem> {
+    place: &dyn Fn(Range<usize>) -> SourceSpan,
+) -> Option<Diagnostic> {
     let around = innermost(text, at)?;
     let named = around.first(Kind::Named)?;
-    let error = |range, title: &str| Problem::error(Code::S003, place(range), title);
+    let error = |range, title: &str| Diagnostic::error(Code::S003, place(range), title);
     if text[around.sign.clone()] == *"[" {
-        let problem = error(named, "an item of a list has no name").label("this is a name");
-        let help = "fields stand in round brackets, also in a list: `[(at: ..)]`";
+        let problem = error(named, "list items cannot be named").label("unexpected field name");
+        let help = "enclose fields in parentheses, even inside a list: `[(at: ..)]`";
         return Some(problem.help(help, Vec::new()));
     }
     let bare = around.first(Kind::Value)?;
     let help = match around.name.map(|name| &text[name]) {
         Some(name) if name != "Scenario" => {
-            format!("give each its name; `stormglass explain {name}` tells them")
+            format!("name every field; `stormglass explain {name}` lists the names")
         }
-        _ => "give each its name".to_owned(),
+        _ => "name every field".to_owned(),
     };
-    let title = "either all fields go by their names, or all by their places";
-    let problem = error(bare, title).label("this one has no name");
+    let title = "cannot mix named and positional fields";
+    let problem = error(bare, title).label("positional field");
     Some(
         problem
-            .also(place(named), "this one has")
+            .also(place(named), "named field")
             .help(help, Vec::new()),
     )
 }

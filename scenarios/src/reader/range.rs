@@ -1,9 +1,10 @@
-//! Ranges of whole numbers, in every form that people write. Both ends belong to them: a range that says less than it shows is
-//! read wrong by half of its readers.
+//! Integer ranges in all common notations. Every notation includes both ends, because half-open ranges are easily
+//! misread.
 
 use super::context::whole;
 
-/// First and last of `1..100`, `1..=100`, `1-100` or `[1..100]`, which are all the same. `None` of what is no range: `5-3` is 2.
+/// Parses `1..100`, `1..=100`, `1-100` or `[1..100]`, which are equivalent, into the first and last value. Returns
+/// `None` for other input, including the subtraction `5-3`.
 #[must_use]
 pub fn range(text: &str) -> Option<(u64, u64)> {
     let text = text.trim();
@@ -19,8 +20,8 @@ pub fn range(text: &str) -> Option<(u64, u64)> {
     (ends.0 < ends.1).then_some(ends)
 }
 
-/// First and last of each part of a list, `[0, 2..=5, 7-9]` with or without its brackets; a number is both. `None` if a part is neither
-/// a number nor a range that holds something.
+/// Parses a list such as `[0, 2..=5, 7-9]` (brackets optional) into the first and last value of each item. Returns
+/// `None` if an item is neither a number nor a nonempty range.
 #[must_use]
 pub(crate) fn ranges(text: &str) -> Option<Vec<(u64, u64)>> {
     let text = text.trim();

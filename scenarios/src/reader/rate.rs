@@ -1,23 +1,23 @@
-//! An amount a second, written with a unit.
+//! Data rates with units.
 
 use super::amount::Dimension;
+use super::diagnostic::{Code, Diagnostic};
 use super::forms::Leaf;
-use super::leaves::quoted;
-use super::place::Place;
-use super::problem::{Code, Problem};
 use super::raw::Opened;
+use super::scalars::quoted;
+use super::source_span::SourceSpan;
 use super::words::{shown, similar};
 use std::fmt;
 use std::str::FromStr;
 
-/// How much passes in a second: whole bits, above zero. Written with a unit: `"10Mbit/s"`, `"125kB/s"`.
+/// A data rate as a positive integer number of bits per second. Written with a unit: `"10Mbit/s"`, `"125kB/s"`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rate {
     bits_per_second: u64,
 }
 
-/// The units of a rate from large to small, and how many bits a second each is. The `k` is a thousand, as in all
-/// networks, and the `Ki` is 1024.
+/// The rate units in descending order, with their values in bits per second. `k` is 1000, as usual in networking, and
+/// `Ki` is 1024.
 pub(crate) const RATE_UNITS: [(&str, u64); 11] = [
     ("Gbit/s", 1_000_000_000),
     ("Mbit/s", 1_000_000),
@@ -33,7 +33,7 @@ pub(crate) const RATE_UNITS: [(&str, u64); 11] = [
 ];
 
 impl Rate {
-    /// So many bits a second; none if that is zero.
+    /// Creates a rate from bits per second. Returns `None` for zero.
     #[must_use]
     pub const fn new(bits_per_second: u64) -> Option<Rate> {
         if bits_per_second == 0 {
@@ -42,14 +42,15 @@ impl Rate {
         Some(Rate { bits_per_second })
     }
 
-    /// Bits a second.
+    /// Returns the rate in bits per second.
     #[must_use]
     pub const fn bits_per_second(self) -> u64 {
         self.bits_per_second
     }
 }
 
-/// With the largest decimal unit of bits that leaves a whole number: `1Mbit/s`. Reads back to the same rate.
+/// Formats the rate with the largest decimal bit unit that divides it: `1Mbit/s`. The result parses back to the same
+/// rate.
 impl fmt::Display for Rate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let fits = |(_, bits): &(&str, u64)| self.bits_per_second.is_multiple_of(*bits);
@@ -58,21 +59,21 @@ impl fmt::Display for Rate {
     }
 }
 
-/// Why a text is no [`Rate`].
+/// An error from parsing a [`Rate`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RateError {
-    /// It is not a decimal number and a unit, or the number is too large.
+    /// The input is not a decimal number followed by a unit, or the number is too large.
     Syntax,
-    /// What follows the number is no unit of a rate.
+    /// The unit is not a rate unit.
     UnknownUnit,
-    /// It is no whole number of bits a second, or none.
+    /// The rate is zero or not an integer number of bits per second.
     Fraction,
 }
 
 impl FromStr for Rate {
     type Err = RateError;
 
-    /// Reads a decimal number and a unit, exactly.
+    /// Parses a decimal number and a unit without rounding.
     fn from_str(text: &str) -> Result<Rate, RateError> {
         let text = text.trim();
         let end = text
@@ -102,12 +103,12 @@ impl FromStr for Rate {
     }
 }
 
-/// A rate: `"10Mbit/s"`.
+/// Returns a form for a rate: `"10Mbit/s"`.
 #[must_use]
 pub fn rate() -> Leaf<Rate> {
     let least = Rate { bits_per_second: 1 };
     Leaf::new("rate", least, quoted, |at, raw| match raw.open() {
-        // `10mbit/s` is a mistake, and no division.
+        // Treat `10mbit/s` as a misspelled unit, not as a division.
         Opened::Text(text)
             if at
                 .f
@@ -117,7 +118,7 @@ pub fn rate() -> Leaf<Rate> {
             let amount = at.computed(raw, &text, Dimension::Rate)?;
             let rate = Rate::new(at.whole_amount(raw, amount)?);
             if rate.is_none() {
-                at.f.zero(at.name, "nothing would ever pass");
+                at.f.zero(at.name, "nothing can be sent at a rate of zero");
             }
             rate
         }
@@ -126,28 +127,28 @@ pub fn rate() -> Leaf<Rate> {
             .map_err(|error| at.f.cx.report(bad_rate(raw.place, at.name, &text, error)))
             .ok(),
         other => {
-            let title = format!("`{}` has to be a rate with a unit", at.name);
-            let problem = Problem::error(Code::S113, raw.place, title);
-            let problem = problem.label(format!("this is {}", other.describe()));
+            let title = format!("`{}` must be a rate with a unit", at.name);
+            let problem = Diagnostic::error(Code::S113, raw.place, title);
+            let problem = problem.label(format!("found {}", other.describe()));
             at.f.cx.report(problem.help(RATE_HELP, Vec::new()));
             None
         }
     })
 }
 
-const RATE_HELP: &str = "write it like \"10Mbit/s\" or \"125kB/s\"";
+const RATE_HELP: &str = "for example, \"10Mbit/s\" or \"125kB/s\"";
 
-/// A rate that is none.
-fn bad_rate(place: Place, name: &str, text: &str, error: RateError) -> Problem {
+/// Returns the diagnostic for an invalid rate.
+fn bad_rate(place: SourceSpan, name: &str, text: &str, error: RateError) -> Diagnostic {
     let units = RATE_UNITS.map(|(unit, _)| unit);
     match error {
         RateError::UnknownUnit => {
             let unit = text
                 .trim_start_matches(|c: char| c.is_ascii_digit() || matches!(c, '.' | '_' | ' '));
-            let title = format!("`{name}` has to be a rate with a unit");
-            let problem = Problem::error(Code::S113, place, title)
-                .label(format!("one of {}", units.join(", ")));
-            // The small b is a bit and the large one a byte, which makes a difference of eight.
+            let title = format!("`{name}` must be a rate with a unit");
+            let problem = Diagnostic::error(Code::S113, place, title)
+                .label(format!("expected one of {}", units.join(", ")));
+            // Case matters: `b` is a bit and `B` is a byte.
             let plain = match unit.strip_suffix("ps").or(unit.strip_suffix("/s")) {
                 Some(amount) if amount.ends_with('b') => format!("{amount}it/s"),
                 Some(amount) => format!("{amount}/s"),
@@ -169,16 +170,16 @@ fn bad_rate(place: Place, name: &str, text: &str, error: RateError) -> Problem {
             }
         }
         RateError::Syntax => {
-            let title = format!("`{name}` has to be a rate with a unit");
-            let problem = Problem::error(Code::S113, place, title);
+            let title = format!("`{name}` must be a rate with a unit");
+            let problem = Diagnostic::error(Code::S113, place, title);
             problem
-                .label("not a number and a unit")
+                .label("expected a number and a unit")
                 .help(RATE_HELP, Vec::new())
         }
         RateError::Fraction => {
             let title = format!("`{name}` is out of range");
-            Problem::error(Code::S105, place, title)
-                .label("not one bit a second, or not whole bits")
+            Diagnostic::error(Code::S105, place, title)
+                .label("expected a positive integer number of bits per second")
         }
     }
 }

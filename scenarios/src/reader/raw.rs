@@ -1,43 +1,44 @@
-//! One level of a RON value at a time: each child stays text with its place.
+//! Lazy parsing of RON values, one level at a time. Children remain source text with a span.
 //!
-//! The text is legal: ron has checked it, or we have written it. To let ron parse each level again would take most of the time of a search.
+//! The text is known to be valid, because the `ron` crate checked it or Stormglass generated it. Reparsing each level
+//! with `ron` would dominate the running time of a search.
 
 use std::ops::Range;
 
-use super::place::Place;
+use super::source_span::SourceSpan;
 use super::tokens::{Token, Tokens};
 
-/// The text of one value, without blanks and comments around it.
+/// The source text of one value, without surrounding whitespace and comments.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Raw<'s> {
     pub(crate) text: &'s str,
-    pub(crate) place: Place,
+    pub(crate) place: SourceSpan,
     pub(crate) origin: Origin,
 }
 
-/// Where a raw value comes from.
+/// The origin of a raw value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Origin {
-    /// RON at its place.
+    /// RON text at the value's span.
     Written,
-    /// An expression without quotes, as in `-p n=2*f`.
+    /// An unquoted expression, as in `-p n=2*f`.
     Bare,
-    /// A default in RON; the place is that of whoever leaves it out.
+    /// A default in RON. The span is that of the struct that omits the field.
     BuiltIn,
-    /// Nowhere: it takes away what was written (`--without`).
+    /// An override that removes the value (`--without`).
     LeftOut,
 }
 
-/// A value, one level open.
+/// A value parsed one level deep.
 #[derive(Debug)]
 pub(crate) enum Opened<'s> {
-    /// A number; its text says which.
+    /// A numeric literal, not yet parsed.
     Number,
-    /// `0..=3` and the like; its text says which.
+    /// A range such as `0..=3`, not yet parsed.
     Range,
     /// `true` or `false`.
     Bool(bool),
-    /// A text, without quotes and escapes.
+    /// A string, unquoted and unescaped.
     Text(String),
     /// `Name(a: 1)`, or `(a: 1)` with an empty name.
     Struct(&'s str, Vec<Entry<'s>>),
@@ -47,7 +48,7 @@ pub(crate) enum Opened<'s> {
     List(Vec<Raw<'s>>),
     /// `{ "a": 1 }`
     Map(Vec<Entry<'s>>),
-    /// A character, bytes, an infinity: nothing that a scenario has a use for.
+    /// A value that scenarios do not support, such as a character, a byte string or infinity.
     Other,
 }
 
@@ -56,18 +57,18 @@ pub(crate) enum Opened<'s> {
 pub(crate) struct Entry<'s> {
     /// The key without quotes.
     pub(crate) key: String,
-    /// Where the key is written.
-    pub(crate) key_place: Place,
-    /// Is the key a name or a text, as it has to be in a struct and in a map?
+    /// The span of the key.
+    pub(crate) key_place: SourceSpan,
+    /// Whether the key has the right type: an identifier in a struct, a string in a map.
     pub(crate) sound: bool,
     pub(crate) value: Raw<'s>,
 }
 
 impl Entry<'_> {
-    /// From the key to the end of the value.
-    pub(crate) fn place(&self) -> Place {
+    /// Returns the span from the key to the end of the value.
+    pub(crate) fn place(&self) -> SourceSpan {
         match self.value.origin {
-            Origin::Written if self.value.place.source == self.key_place.source => Place {
+            Origin::Written if self.value.place.source == self.key_place.source => SourceSpan {
                 end: self.value.place.end.max(self.key_place.end),
                 ..self.key_place
             },
@@ -77,26 +78,26 @@ impl Entry<'_> {
 }
 
 impl Opened<'_> {
-    /// In words, for "this is ..".
+    /// Describes the value's type, for "found .." labels.
     pub(crate) fn describe(&self) -> &'static str {
         match self {
             Opened::Number => "a number",
             Opened::Range => "a range",
-            Opened::Bool(_) => "true or false",
-            Opened::Text(_) => "a text",
+            Opened::Bool(_) => "a boolean",
+            Opened::Text(_) => "a string",
             Opened::Struct("", _) => "a struct",
             Opened::Tuple("", items) if items.is_empty() => "an empty struct",
             Opened::Tuple("", _) => "a tuple",
             Opened::Struct(..) | Opened::Tuple(..) => "a name",
             Opened::List(_) => "a list",
             Opened::Map(_) => "a map",
-            Opened::Other => "something else",
+            Opened::Other => "an unsupported value",
         }
     }
 }
 
 impl<'s> Raw<'s> {
-    /// The part `range` of this value's text, at its place.
+    /// Returns the raw value for `text`, a slice of this value's text.
     fn part(self, text: &'s str) -> Raw<'s> {
         let place = match self.origin {
             Origin::BuiltIn => self.place,
@@ -112,23 +113,23 @@ impl<'s> Raw<'s> {
         }
     }
 
-    /// The place of the bytes `start..end` of this value's text; all of it if there are no such bytes.
-    pub(crate) fn inside(self, start: usize, end: usize) -> Place {
+    /// Returns the span of bytes `start..end` of this value's text, or the whole span if they are out of bounds.
+    pub(crate) fn inside(self, start: usize, end: usize) -> SourceSpan {
         if self.origin == Origin::BuiltIn || self.text.get(start..end).is_none() {
             return self.place;
         }
-        Place {
+        SourceSpan {
             start: self.place.start + start,
             end: self.place.start + end,
             ..self.place
         }
     }
 
-    /// The place of the bytes `start..end` of the text that is written here in quotes.
-    pub(crate) fn inside_quotes(self, content: &str, start: usize, end: usize) -> Place {
+    /// Returns the span of bytes `start..end` of this string's unquoted content.
+    pub(crate) fn inside_quotes(self, content: &str, start: usize, end: usize) -> SourceSpan {
         let quote = match self.origin {
             Origin::Bare => Some(0),
-            // An escape moves what follows it: then only the whole can be shown.
+            // Escapes shift the offsets, so fall back to the whole string.
             _ => self.text.find('"').map(|quote| quote + 1),
         };
         match quote {
@@ -139,15 +140,15 @@ impl<'s> Raw<'s> {
         }
     }
 
-    /// The leading name of the value, or its opening bracket: where to say that something is missing in it.
-    pub(crate) fn opening(self) -> Place {
+    /// Returns the span of the value's name or opening bracket, where missing fields are reported.
+    pub(crate) fn opening(self) -> SourceSpan {
         match Tokens::of(self.text).next() {
             Some((_, range)) => self.inside(range.start, range.end),
             None => self.place,
         }
     }
 
-    /// Opens one level. The text has been found legal before, so that [`Opened::Other`] stands for all else.
+    /// Parses one level. The syntax has already been checked, so anything unrecognized is [`Opened::Other`].
     pub(crate) fn open(self) -> Opened<'s> {
         if self.origin == Origin::Bare {
             return Opened::Text(self.text.to_owned());
@@ -177,7 +178,7 @@ impl<'s> Raw<'s> {
                 match name {
                     "true" => Opened::Bool(true),
                     "false" => Opened::Bool(false),
-                    // To ron it is an option; here `None` is a name like any other.
+                    // The `ron` crate parses this as an `Option`. Scenarios treat `None` as an ordinary name.
                     "Some" => Opened::Other,
                     _ if is_float_word(name) => Opened::Other,
                     _ if word.end == self.text.len() => Opened::Tuple(name, Vec::new()),
@@ -189,7 +190,7 @@ impl<'s> Raw<'s> {
         }
     }
 
-    /// Splits what stands between the brackets at its commas, and each part at its colon.
+    /// Splits the bracketed content at commas, and each item at its colon.
     fn children(self, name: &'s str) -> Opened<'s> {
         let is_map = self.text.starts_with('{');
         let (mut items, mut entries) = (Vec::new(), Vec::new());
@@ -220,7 +221,7 @@ impl<'s> Raw<'s> {
         }
     }
 
-    /// The entry of which this is the key.
+    /// Builds an entry with this value as its key.
     fn entry(self, is_of_map: bool, value: Raw<'s>) -> Entry<'s> {
         let (key, sound) = match is_of_map.then(|| self.open()) {
             Some(Opened::Text(text)) => (text, true),

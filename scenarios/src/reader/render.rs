@@ -1,32 +1,32 @@
-//! Problems as text: for people in the look of rustc, for editors on one line, for programs as JSON.
+//! Renders diagnostics in rustc style, on one line for editors, or as JSON.
 
-use super::place::{Place, SourceId, Sources};
-use super::problem::{Problem, Severity};
-use super::words::{harmless, is_harmless};
+use super::diagnostic::{Diagnostic, Severity};
+use super::source_span::{SourceId, SourceSpan, Sources};
+use super::words::{harmless, is_printable};
 use annotate_snippets::{Annotation, AnnotationKind, Group, Level, Patch, Renderer, Snippet};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// With or without colours.
+/// Whether output uses color.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Look {
-    /// Text only.
+    /// Plain text.
     Plain,
-    /// With escape sequences for a terminal.
+    /// Text with ANSI escape sequences.
     Coloured,
 }
 
-/// Longer lines are cut, bytes.
+/// Maximum length of a source line in bytes. Longer lines are truncated.
 const LINE_MAX: usize = 120;
-/// Longer texts of messages are cut, bytes: a title, a label, a note.
+/// Maximum length of a title, label or note in bytes.
 const TEXT_MAX: usize = 480;
-/// Places further apart than this get a picture of their own, lines.
+/// Maximum distance in lines between spans that share a snippet.
 const APART_MAX: usize = 30;
 
-/// A problem as rustc would show it, over several lines, without a line break at the end.
+/// Renders a diagnostic in rustc style, on several lines and without a trailing newline.
 #[must_use]
-pub fn human(sources: &Sources, problem: &Problem, look: Look) -> String {
+pub fn human(sources: &Sources, problem: &Diagnostic, look: Look) -> String {
     let level = match problem.severity {
         Severity::Error => Level::ERROR,
         Severity::Warning => Level::WARNING,
@@ -66,9 +66,9 @@ pub fn human(sources: &Sources, problem: &Problem, look: Look) -> String {
     text
 }
 
-/// A problem on one line: `gossip.ron:5:39: error[S101]: .. (..)`.
+/// Renders a diagnostic on one line: `gossip.ron:5:39: error[S101]: .. (..)`.
 #[must_use]
-pub fn short(sources: &Sources, problem: &Problem) -> String {
+pub fn short(sources: &Sources, problem: &Diagnostic) -> String {
     let (line, column) = sources.position(problem.place);
     let name = cut(sources.name(problem.place.source));
     let (severity, code, title) = (problem.severity.name(), problem.code, cut(&problem.title));
@@ -79,9 +79,9 @@ pub fn short(sources: &Sources, problem: &Problem) -> String {
     format!("{name}:{line}:{column}: {severity}[{code}]: {title}{help}")
 }
 
-/// A problem as one JSON object.
+/// Renders a diagnostic as one JSON object.
 #[must_use]
-pub fn json(sources: &Sources, problem: &Problem) -> String {
+pub fn json(sources: &Sources, problem: &Diagnostic) -> String {
     #[derive(Serialize)]
     struct Object<'a> {
         file: &'a str,
@@ -106,21 +106,21 @@ pub fn json(sources: &Sources, problem: &Problem) -> String {
         help: problem.help.as_ref().map(|(help, _)| cut(help)),
         notes: problem.notes.iter().map(|note| cut(note)).collect(),
     };
-    // Texts and numbers always have a form in JSON.
+    // Serializing strings and numbers cannot fail.
     serde_json::to_string(&object).unwrap_or_default()
 }
 
-/// A text of ours with pieces of somebody else's in it, made harmless.
+/// Sanitizes and truncates a message that may contain user input.
 fn cut(text: &str) -> String {
     harmless(text, TEXT_MAX)
 }
 
-/// A picture, and how its header reads as against how it has to read.
+/// A snippet, and optionally its rendered header paired with the corrected header.
 type Picture<'a> = (Snippet<'a, Annotation<'a>>, Option<(String, String)>);
 
-/// The pictures of a problem: its own place, and the others, near ones in one picture.
-fn excerpts<'a>(sources: &'a Sources, problem: &'a Problem) -> Vec<Picture<'a>> {
-    let line = |place: Place| sources.position(place).0;
+/// Returns the snippets for a diagnostic's primary and secondary spans. Nearby spans share a snippet.
+fn excerpts<'a>(sources: &'a Sources, problem: &'a Diagnostic) -> Vec<Picture<'a>> {
+    let line = |place: SourceSpan| sources.position(place).0;
     let first = (
         problem.place,
         problem.label.as_str(),
@@ -128,7 +128,7 @@ fn excerpts<'a>(sources: &'a Sources, problem: &'a Problem) -> Vec<Picture<'a>> 
     );
     let mut pictures = vec![vec![first]];
     for (place, label) in &problem.also {
-        let near = |picture: &&mut Vec<(Place, &str, AnnotationKind)>| {
+        let near = |picture: &&mut Vec<(SourceSpan, &str, AnnotationKind)>| {
             picture.iter().any(|(other, _, _)| {
                 other.source == place.source && line(*other).abs_diff(line(*place)) <= APART_MAX
             })
@@ -139,7 +139,7 @@ fn excerpts<'a>(sources: &'a Sources, problem: &'a Problem) -> Vec<Picture<'a>> 
             None => pictures.push(vec![mark]),
         }
     }
-    let draw = |marks: Vec<(Place, &'a str, AnnotationKind)>| {
+    let draw = |marks: Vec<(SourceSpan, &'a str, AnnotationKind)>| {
         let source = marks[0].0.source;
         let ranges: Vec<Range<usize>> = marks.iter().map(|(place, _, _)| place.range()).collect();
         let excerpt = Excerpt::of(sources.text(source), &ranges);
@@ -151,7 +151,7 @@ fn excerpts<'a>(sources: &'a Sources, problem: &'a Problem) -> Vec<Picture<'a>> 
             })
             .collect();
         let name = cut(sources.name(source));
-        // Of a cut line the renderer cannot know the column.
+        // The renderer cannot compute the column of a truncated line.
         let (line, column) = sources.position(marks[0].0);
         let drawn = excerpt.column(excerpt.range(&marks[0].0.range()).start);
         let header = (drawn != column).then(|| {
@@ -169,7 +169,7 @@ fn excerpts<'a>(sources: &'a Sources, problem: &'a Problem) -> Vec<Picture<'a>> 
     pictures.into_iter().map(draw).collect()
 }
 
-/// The source after the edits; none if there are none.
+/// Returns a snippet with the suggested edits applied, or `None` if there are no edits.
 fn patched<'a>(
     sources: &Sources,
     source: SourceId,
@@ -181,7 +181,7 @@ fn patched<'a>(
         edits.iter().map(|(range, _)| range.start).min()?,
         edits.iter().map(|(range, _)| range.end).max()?,
     );
-    // A patch over many lines would be a wall of text.
+    // A patch that spans many lines is too long to be useful.
     let span = text.get(first..last).unwrap_or("").matches('\n').count();
     if span > APART_MAX || edits.iter().any(|(range, _)| lines(range)) {
         return None;
@@ -199,11 +199,11 @@ fn patched<'a>(
     )
 }
 
-/// The lines around some ranges, long ones cut, with control characters replaced.
+/// The source lines around some ranges, with long lines truncated and control characters replaced.
 struct Excerpt {
     text: String,
     line: usize,
-    /// From where a piece of the source begins to where it begins in the excerpt, and its length in the source.
+    /// Maps the source offset of each segment to its offset in the excerpt and its length in the source.
     pieces: BTreeMap<usize, (usize, usize)>,
 }
 
@@ -216,7 +216,7 @@ impl Excerpt {
                 .unwrap_or(0)
         };
         let start = clamp(ranges.iter().map(|range| range.start).min().unwrap_or(0));
-        // Of a range over several lines the first is shown.
+        // Show only the first line of a multiline range.
         let end = clamp(ranges.iter().map(|range| range.start).max().unwrap_or(0));
         let start = source[..start].rfind('\n').map_or(0, |at| at + 1);
         let end = source[end..].find('\n').map_or(source.len(), |at| end + at);
@@ -234,7 +234,7 @@ impl Excerpt {
         excerpt
     }
 
-    /// Adds one line that begins at byte `start` of the source; of a long one what surrounds the first range in it.
+    /// Adds the line that starts at byte `start` of the source. A long line is truncated around its first range.
     fn line(&mut self, line: &str, start: usize, ranges: &[Range<usize>]) {
         let line = line.strip_suffix('\r').unwrap_or(line);
         let boundary = |at: usize| {
@@ -265,7 +265,7 @@ impl Excerpt {
                 .insert(start + from + at, (self.text.len(), c.len_utf8()));
             let c = match c {
                 '\t' => ' ',
-                c if is_harmless(c) => c,
+                c if is_printable(c) => c,
                 _ => '\u{fffd}',
             };
             self.text.push(c);
@@ -277,13 +277,13 @@ impl Excerpt {
         self.text.push('\n');
     }
 
-    /// The column in characters, from 1, of a byte of the excerpt.
+    /// Returns the 1-based character column of a byte in the excerpt.
     fn column(&self, at: usize) -> usize {
         let start = self.text[..at].rfind('\n').map_or(0, |end| end + 1);
         self.text[start..at].chars().count() + 1
     }
 
-    /// A range of the source as one of the excerpt, on one line.
+    /// Maps a source range to a single-line range in the excerpt.
     fn range(&self, range: &Range<usize>) -> Range<usize> {
         let at = |offset: usize| {
             let piece = self

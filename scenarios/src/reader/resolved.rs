@@ -1,4 +1,4 @@
-//! A resolved value, and how it is written as RON: one canonical text for one value.
+//! Resolved values and their canonical RON formatting.
 
 use std::fmt::Write;
 
@@ -6,35 +6,35 @@ use super::file::FileName;
 
 /// A value with every default filled in.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Ron {
-    /// A number, a text, a name: as it is written.
+pub enum RonValue {
+    /// A number, string or name in its RON form.
     Leaf(String),
     /// The name of a file.
     File(FileName),
     /// `Name(a: 1)`, or `(a: 1)` without a name.
-    Struct(String, Vec<(&'static str, Ron)>),
+    Struct(String, Vec<(&'static str, RonValue)>),
     /// `Name(1, 2)`, or `Name` without arguments, or `(1, 2)`.
-    Tuple(String, Vec<Ron>),
+    Tuple(String, Vec<RonValue>),
     /// `[1, 2]`
-    List(Vec<Ron>),
+    List(Vec<RonValue>),
     /// `{ "a": 1 }`
-    Map(Vec<(String, Ron)>),
-    /// What a field has if nothing is written for it.
-    Default(Box<Ron>),
+    Map(Vec<(String, RonValue)>),
+    /// The default value of an omitted field.
+    Default(Box<RonValue>),
 }
 
-/// Opening bracket, closing bracket, and what stands between them, each with its key.
-type Parts<'r> = (String, &'static str, Vec<(String, &'r Ron)>);
+/// The opening bracket, the closing bracket, and the children with their keys.
+type Parts<'r> = (String, &'static str, Vec<(String, &'r RonValue)>);
 
-/// Nor is a list longer than this told where a line would be too long.
+/// Maximum width of a list in a brief form that is too long. Longer lists are elided.
 const LIST_WIDTH: usize = 20;
 
-/// A line longer than this is broken up.
+/// Maximum line width before wrapping.
 const WIDTH: usize = 100;
 
-impl Ron {
-    /// A text in quotes.
-    pub(crate) fn text(text: &str) -> Ron {
+impl RonValue {
+    /// Creates a quoted string.
+    pub(crate) fn text(text: &str) -> RonValue {
         let mut out = String::from("\"");
         for c in text.chars() {
             match c {
@@ -43,15 +43,15 @@ impl Ron {
                 '\n' => out.push_str("\\n"),
                 '\t' => out.push_str("\\t"),
                 '\r' => out.push_str("\\r"),
-                c if super::words::is_harmless(c) => out.push(c),
+                c if super::words::is_printable(c) => out.push(c),
                 c => out.extend(c.escape_unicode()),
             }
         }
         out.push('"');
-        Ron::Leaf(out)
+        RonValue::Leaf(out)
     }
 
-    /// The value as a file: the outermost fields one a line.
+    /// Formats the value as a file, with one top-level field per line.
     pub(crate) fn file(&self) -> String {
         let mut out = String::new();
         self.write(&mut out, 0, true);
@@ -59,85 +59,84 @@ impl Ron {
         out
     }
 
-    /// The same with each file called as `name` says.
-    pub(crate) fn with_files(&self, name: &dyn Fn(&FileName) -> String) -> Ron {
-        let inside = |value: &Ron| value.with_files(name);
-        let all = |items: &[Ron]| items.iter().map(inside).collect();
+    /// Returns a copy in which each file name is replaced using `name`.
+    pub(crate) fn with_files(&self, name: &dyn Fn(&FileName) -> String) -> RonValue {
+        let inside = |value: &RonValue| value.with_files(name);
+        let all = |items: &[RonValue]| items.iter().map(inside).collect();
         match self {
-            Ron::Leaf(_) => self.clone(),
-            Ron::File(file) => Ron::text(&name(file)),
-            Ron::Struct(word, fields) => {
+            RonValue::Leaf(_) => self.clone(),
+            RonValue::File(file) => RonValue::text(&name(file)),
+            RonValue::Struct(word, fields) => {
                 let fields = fields.iter().map(|(key, value)| (*key, inside(value)));
-                Ron::Struct(word.clone(), fields.collect())
+                RonValue::Struct(word.clone(), fields.collect())
             }
-            Ron::Tuple(word, items) => Ron::Tuple(word.clone(), all(items)),
-            Ron::List(items) => Ron::List(all(items)),
-            Ron::Map(entries) => {
+            RonValue::Tuple(word, items) => RonValue::Tuple(word.clone(), all(items)),
+            RonValue::List(items) => RonValue::List(all(items)),
+            RonValue::Map(entries) => {
                 let entries = entries.iter();
-                Ron::Map(
+                RonValue::Map(
                     entries
                         .map(|(key, value)| (key.clone(), inside(value)))
                         .collect(),
                 )
             }
-            Ron::Default(value) => Ron::Default(Box::new(inside(value))),
+            RonValue::Default(value) => RonValue::Default(Box::new(inside(value))),
         }
     }
 
-    /// The items of a list, each on one line; none of what is no list. They say what is in a file, not where it is: draws depend on
-    /// them.
+    /// Formats each item of a list on one line. Empty if the value is not a list. Files appear by content rather than
+    /// by path, because keyed draws depend on these lines.
     pub(crate) fn item_lines(&self) -> Vec<String> {
-        let line = |item: &Ron| item.with_files(&FileName::content).line();
+        let line = |item: &RonValue| item.with_files(&FileName::content).line();
         match self {
-            Ron::List(items) => items.iter().map(line).collect(),
-            Ron::Default(value) => value.item_lines(),
+            RonValue::List(items) => items.iter().map(line).collect(),
+            RonValue::Default(value) => value.item_lines(),
             _ => Vec::new(),
         }
     }
 
-    /// The value on one line.
+    /// Formats the value on one line.
     pub(crate) fn line(&self) -> String {
         let mut out = String::new();
         self.write_flat(&mut out);
         out
     }
 
-    /// The value on one line, without the fields that have their defaults. If that is too much for a line, neither with what long lists
-    /// hold.
+    /// Formats the value on one line, omitting default fields. If the line is too long, also elides long lists.
     pub(crate) fn brief(&self) -> String {
         let mut brief = self.without_defaults();
         if brief.line().len() > WIDTH
-            && let Ron::Struct(_, fields) = &mut brief
+            && let RonValue::Struct(_, fields) = &mut brief
         {
             for (_, value) in fields {
-                if matches!(value, Ron::List(_)) && value.line().len() > LIST_WIDTH {
-                    *value = Ron::Leaf("[..]".to_owned());
+                if matches!(value, RonValue::List(_)) && value.line().len() > LIST_WIDTH {
+                    *value = RonValue::Leaf("[..]".to_owned());
                 }
             }
         }
         brief.line()
     }
 
-    /// The field of this name, also if it has its default.
-    pub(crate) fn field(&mut self, name: &str) -> Option<&mut Ron> {
-        let Ron::Struct(_, fields) = self.written() else {
+    /// Returns the field `name`, even if it has its default value.
+    pub(crate) fn field(&mut self, name: &str) -> Option<&mut RonValue> {
+        let RonValue::Struct(_, fields) = self.written() else {
             return None;
         };
         let (_, value) = fields.iter_mut().find(|(key, _)| *key == name)?;
         Some(value)
     }
 
-    /// A default as if somebody had written it.
-    pub(crate) fn written(&mut self) -> &mut Ron {
-        if let Ron::Default(value) = self {
-            *self = std::mem::replace(&mut **value, Ron::List(Vec::new()));
+    /// Marks a default value as explicitly specified.
+    pub(crate) fn written(&mut self) -> &mut RonValue {
+        if let RonValue::Default(value) = self {
+            *self = std::mem::replace(&mut **value, RonValue::List(Vec::new()));
         }
         self
     }
 
-    /// Sets a field, which may not be there.
-    pub(crate) fn set(&mut self, name: &'static str, value: Ron) {
-        if let Ron::Struct(_, fields) = self.written() {
+    /// Sets a field, adding it if necessary.
+    pub(crate) fn set(&mut self, name: &'static str, value: RonValue) {
+        if let RonValue::Struct(_, fields) = self.written() {
             match fields.iter_mut().find(|(key, _)| *key == name) {
                 Some((_, old)) => *old = value,
                 None => fields.push((name, value)),
@@ -145,41 +144,43 @@ impl Ron {
         }
     }
 
-    /// The value without the fields that have their defaults.
-    pub(crate) fn without_defaults(&self) -> Ron {
+    /// Returns the value without its default fields.
+    pub(crate) fn without_defaults(&self) -> RonValue {
         match self {
-            Ron::Default(value) => value.without_defaults(),
-            Ron::Struct(name, fields) => {
+            RonValue::Default(value) => value.without_defaults(),
+            RonValue::Struct(name, fields) => {
                 let told = fields.iter().filter(|(_, value)| !value.is_default());
                 let told: Vec<_> = told
                     .map(|(key, value)| (*key, value.without_defaults()))
                     .collect();
                 match told.is_empty() && !name.is_empty() {
-                    true => Ron::Leaf(name.clone()),
-                    false => Ron::Struct(name.clone(), told),
+                    true => RonValue::Leaf(name.clone()),
+                    false => RonValue::Struct(name.clone(), told),
                 }
             }
-            Ron::List(items) => Ron::List(items.iter().map(Ron::without_defaults).collect()),
+            RonValue::List(items) => {
+                RonValue::List(items.iter().map(RonValue::without_defaults).collect())
+            }
             other => other.clone(),
         }
     }
 
-    /// Is it what a field has if nothing is written for it? So is a struct without a name if all its fields are.
+    /// Returns whether the value is a default. An anonymous struct is a default if all its fields are.
     pub(crate) fn is_default(&self) -> bool {
         match self {
-            Ron::Default(_) => true,
-            Ron::Struct(name, fields) if name.is_empty() => {
+            RonValue::Default(_) => true,
+            RonValue::Struct(name, fields) if name.is_empty() => {
                 fields.iter().all(|(_, value)| value.is_default())
             }
             _ => false,
         }
     }
 
-    /// The value of a field that may be left out, which somebody has written. If all in it has its default, the first of that is
-    /// told: `budget: ()` is a budget, and nothing is none.
-    pub(crate) fn chosen(mut self) -> Ron {
+    /// Marks the value of an optional field as present. If all its fields are defaults, the first one is made explicit,
+    /// because `budget: ()` enables a budget while omitting the field does not.
+    pub(crate) fn chosen(mut self) -> RonValue {
         if self.is_default()
-            && let Ron::Struct(_, fields) = &mut self
+            && let RonValue::Struct(_, fields) = &mut self
             && let Some((_, first)) = fields.first_mut()
         {
             first.written();
@@ -187,28 +188,28 @@ impl Ron {
         self
     }
 
-    /// The brackets, and what stands between them: a key in front of each value or nothing.
+    /// Returns the brackets and the children, each with its key prefix (empty if it has no key).
     fn parts(&self) -> Option<Parts<'_>> {
         let part = |value| (String::new(), value);
         match self {
-            Ron::Leaf(_) | Ron::File(_) => None,
-            Ron::Default(value) => value.parts(),
-            Ron::Tuple(name, items) if items.is_empty() && !name.is_empty() => None,
-            Ron::Struct(name, fields) => {
+            RonValue::Leaf(_) | RonValue::File(_) => None,
+            RonValue::Default(value) => value.parts(),
+            RonValue::Tuple(name, items) if items.is_empty() && !name.is_empty() => None,
+            RonValue::Struct(name, fields) => {
                 let fields = fields
                     .iter()
                     .map(|(key, value)| (format!("{key}: "), value))
                     .collect();
                 Some((format!("{name}("), ")", fields))
             }
-            Ron::Tuple(name, items) => {
+            RonValue::Tuple(name, items) => {
                 Some((format!("{name}("), ")", items.iter().map(part).collect()))
             }
-            Ron::List(items) => Some(("[".to_owned(), "]", items.iter().map(part).collect())),
-            Ron::Map(entries) => {
+            RonValue::List(items) => Some(("[".to_owned(), "]", items.iter().map(part).collect())),
+            RonValue::Map(entries) => {
                 let entries = entries
                     .iter()
-                    .map(|(key, value)| (format!("{}: ", Ron::text(key).line()), value))
+                    .map(|(key, value)| (format!("{}: ", RonValue::text(key).line()), value))
                     .collect();
                 Some(("{".to_owned(), "}", entries))
             }
@@ -216,41 +217,44 @@ impl Ron {
     }
 
     fn write_flat(&self, out: &mut String) {
-        let mut inside = |name: &str,
-                          [open, close]: [char; 2],
-                          parts: &mut dyn Iterator<Item = (&str, &Ron)>| {
-            out.push_str(name);
-            out.push(open);
-            for (place, (key, value)) in parts.enumerate() {
-                if place > 0 {
-                    out.push_str(", ");
+        let mut inside =
+            |name: &str,
+             [open, close]: [char; 2],
+             parts: &mut dyn Iterator<Item = (&str, &RonValue)>| {
+                out.push_str(name);
+                out.push(open);
+                for (place, (key, value)) in parts.enumerate() {
+                    if place > 0 {
+                        out.push_str(", ");
+                    }
+                    if !key.is_empty() {
+                        out.extend([key, ": "]);
+                    }
+                    value.write_flat(out);
                 }
-                if !key.is_empty() {
-                    out.extend([key, ": "]);
-                }
-                value.write_flat(out);
-            }
-            out.push(close);
-        };
+                out.push(close);
+            };
         let item = |value| ("", value);
         match self {
-            Ron::Leaf(text) => out.push_str(text),
-            Ron::Tuple(name, items) if items.is_empty() && !name.is_empty() => out.push_str(name),
-            Ron::File(file) => Ron::text(&file.written).write_flat(out),
-            Ron::Default(value) => value.write_flat(out),
-            Ron::Struct(name, fields) => {
+            RonValue::Leaf(text) => out.push_str(text),
+            RonValue::Tuple(name, items) if items.is_empty() && !name.is_empty() => {
+                out.push_str(name)
+            }
+            RonValue::File(file) => RonValue::text(&file.written).write_flat(out),
+            RonValue::Default(value) => value.write_flat(out),
+            RonValue::Struct(name, fields) => {
                 inside(
                     name,
                     ['(', ')'],
                     &mut fields.iter().map(|(key, value)| (*key, value)),
                 );
             }
-            Ron::Tuple(name, items) => inside(name, ['(', ')'], &mut items.iter().map(item)),
-            Ron::List(items) => inside("", ['[', ']'], &mut items.iter().map(item)),
-            Ron::Map(entries) => {
+            RonValue::Tuple(name, items) => inside(name, ['(', ')'], &mut items.iter().map(item)),
+            RonValue::List(items) => inside("", ['[', ']'], &mut items.iter().map(item)),
+            RonValue::Map(entries) => {
                 let keys: Vec<String> = entries
                     .iter()
-                    .map(|(key, _)| Ron::text(key).line())
+                    .map(|(key, _)| RonValue::text(key).line())
                     .collect();
                 let values = entries.iter().map(|(_, value)| value);
                 inside(
@@ -288,12 +292,12 @@ mod tests {
 
     #[test]
     fn breaks_long_values_and_keeps_short_ones_on_a_line() {
-        let long: Vec<Ron> = (0..4).map(|_| Ron::text(&"x".repeat(30))).collect();
-        let value = Ron::Struct(
+        let long: Vec<RonValue> = (0..4).map(|_| RonValue::text(&"x".repeat(30))).collect();
+        let value = RonValue::Struct(
             "S".to_owned(),
             vec![
-                ("a", Ron::Tuple("All".to_owned(), vec![])),
-                ("b", Ron::List(long)),
+                ("a", RonValue::Tuple("All".to_owned(), vec![])),
+                ("b", RonValue::List(long)),
             ],
         );
         let x = "x".repeat(30);
@@ -306,27 +310,27 @@ mod tests {
 
     #[test]
     fn defaults_are_left_out_of_what_is_brief() {
-        let leaf = |text: &str| Ron::Leaf(text.to_owned());
-        let default = |value| Ron::Default(Box::new(value));
+        let leaf = |text: &str| RonValue::Leaf(text.to_owned());
+        let default = |value| RonValue::Default(Box::new(value));
         let of = |relay, cores| {
-            let server = Ron::Struct(String::new(), vec![("cores", cores)]);
+            let server = RonValue::Struct(String::new(), vec![("cores", cores)]);
             let fields = vec![("relay", relay), ("server", server)];
-            Ron::Struct("Eager".to_owned(), fields)
+            RonValue::Struct("Eager".to_owned(), fields)
         };
         let plain = of(default(leaf("true")), default(leaf("1")));
         assert_eq!(plain.line(), "Eager(relay: true, server: (cores: 1))");
         assert_eq!(plain.brief(), "Eager");
         let other = of(default(leaf("true")), leaf("2"));
         assert_eq!(other.brief(), "Eager(server: (cores: 2))");
-        let budget = Ron::Struct(String::new(), vec![("ratio", default(leaf("0.1")))]);
-        let some = |budget| Ron::Struct("Retry".to_owned(), vec![("budget", budget)]);
+        let budget = RonValue::Struct(String::new(), vec![("ratio", default(leaf("0.1")))]);
+        let some = |budget| RonValue::Struct("Retry".to_owned(), vec![("budget", budget)]);
         assert_eq!(some(budget.clone()).brief(), "Retry");
         assert_eq!(some(budget.chosen()).brief(), "Retry(budget: (ratio: 0.1))");
         let lists = |count: usize| {
-            let short = Ron::List(vec![leaf("1")]);
-            let long = Ron::List(vec![leaf("12345678"); count]);
+            let short = RonValue::List(vec![leaf("1")]);
+            let long = RonValue::List(vec![leaf("12345678"); count]);
             let fields = vec![("a", short), ("b", long)];
-            Ron::Struct("Queue".to_owned(), fields).brief()
+            RonValue::Struct("Queue".to_owned(), fields).brief()
         };
         assert_eq!(lists(3), "Queue(a: [1], b: [12345678, 12345678, 12345678])");
         assert_eq!(lists(50), "Queue(a: [1], b: [..])");
@@ -336,7 +340,7 @@ mod tests {
     fn texts_read_back() {
         for text in ["", "a\"b\\c\n\t\r", "\u{0}\u{1b}\u{202e}", "åß∂ 🦀"] {
             assert_eq!(
-                ron::from_str::<String>(&Ron::text(text).line()).unwrap(),
+                ron::from_str::<String>(&RonValue::text(text).line()).unwrap(),
                 text
             );
         }

@@ -1,28 +1,28 @@
 //! Overrides: one mechanism for `--set`, `-p`, `--seed` and the variants of a file.
 //!
-//! Each is a path and a value. They are applied while values are opened: a child takes those whose path begins with
-//! its name, and one without a path left replaces the value.
+//! An override is a path and a value. Overrides are applied during parsing: each child receives those whose path starts
+//! with its name, and an override with an empty remaining path replaces the value.
 
-use super::place::Place;
 use super::raw::{Origin, Raw};
+use super::source_span::SourceSpan;
 
-/// One step of a path: a field, a key, or the number of an item.
+/// A path segment: a field name, map key or list index.
 #[derive(Clone, Debug)]
 pub(crate) struct Segment {
     pub(crate) name: String,
-    pub(crate) place: Place,
+    pub(crate) place: SourceSpan,
 }
 
-/// An override, as seen from the value that its path is relative to.
+/// An override whose path is relative to the current value.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Set<'r> {
     pub(crate) path: &'r [Segment],
-    /// Where the whole path is written: for an override of a value as a whole.
+    /// The replacement value, used once the whole path has been consumed.
     pub(crate) raw: Raw<'r>,
 }
 
 impl<'r> Set<'r> {
-    /// The first step; empty if none is left.
+    /// Returns the first path segment, or an empty string if none remains.
     pub(crate) fn first(&self) -> &'r str {
         self.path.first().map_or("", |segment| &segment.name)
     }
@@ -31,17 +31,17 @@ impl<'r> Set<'r> {
         !self.path.is_empty() && self.first() == name
     }
 
-    /// The first step as the number of an item.
+    /// Parses the first path segment as a list index.
     pub(crate) fn index(&self) -> Option<usize> {
         self.first().parse().ok()
     }
 
-    /// No step is left: it replaces the value.
+    /// Returns whether the path is empty, so that the override replaces the whole value.
     pub(crate) fn is_whole(&self) -> bool {
         self.path.is_empty()
     }
 
-    /// As seen from the child.
+    /// Returns the override relative to the child, without its first segment.
     pub(crate) fn inner(&self) -> Set<'r> {
         Set {
             path: self.path.get(1..).unwrap_or(&[]),
@@ -49,15 +49,15 @@ impl<'r> Set<'r> {
         }
     }
 
-    /// Where its first step is written.
-    pub(crate) fn place(&self) -> Place {
+    /// Returns the span of the first path segment.
+    pub(crate) fn place(&self) -> SourceSpan {
         self.path
             .first()
             .map_or(self.raw.place, |segment| segment.place)
     }
 }
 
-/// What is written for one value: its text, and the overrides of what is in it.
+/// The input for one value: its source text and the overrides of its children.
 #[derive(Debug, Default)]
 pub struct Node<'r> {
     pub(crate) raw: Option<Raw<'r>>,
@@ -76,12 +76,12 @@ impl<'r> Node<'r> {
         self.raw.is_some() || !self.sets.is_empty()
     }
 
-    /// Is what was written taken away?
+    /// Returns whether an override removed the value.
     pub(crate) fn is_left_out(&self) -> bool {
         self.raw.is_some_and(|raw| raw.origin == Origin::LeftOut)
     }
 
-    /// The last word has whoever comes last.
+    /// Applies an override. Later overrides take precedence.
     pub(crate) fn apply(&mut self, set: Set<'r>) {
         if set.is_whole() {
             self.raw = Some(set.raw);

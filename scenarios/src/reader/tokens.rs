@@ -1,11 +1,11 @@
-//! The lexical skeleton of a RON text: brackets, commas, and where comments and texts end.
+//! A minimal RON lexer that recognizes brackets, commas, comments and strings.
 //!
-//! ron decides what is legal. This finds out how deeply a text is nested (before it is parsed), which bracket belongs to which, and
-//! where each value ends: in a legal text, and before a mistake.
+//! The `ron` crate validates the syntax. This lexer measures nesting depth before parsing, matches brackets and finds
+//! where each value ends. Its results are accurate up to the first syntax error.
 
 use std::ops::Range;
 
-/// What a token is, as far as it matters here.
+/// The kind of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Token {
     /// `(`, `[` or `{`.
@@ -14,13 +14,13 @@ pub(crate) enum Token {
     Close(u8),
     /// `,`
     Comma,
-    /// A text or a character in quotes.
+    /// A string or character literal.
     Quoted,
-    /// A name, a number, any other run of characters.
+    /// An identifier, a number or any other run of characters.
     Word,
 }
 
-/// The tokens of a text, each with its range; never fails, whatever the text.
+/// An iterator over tokens and their byte ranges. Accepts any input.
 pub(crate) struct Tokens<'s> {
     text: &'s str,
     at: usize,
@@ -39,7 +39,7 @@ impl<'s> Tokens<'s> {
         self.text.get(self.at..).unwrap_or("")
     }
 
-    /// The length of the rest up to and with `end`, or all of it.
+    /// Returns the length of the remaining input through `end`, or its full length if `end` is absent.
     fn until(&self, end: &str) -> usize {
         let rest = self.rest();
         rest.find(end).map_or(rest.len(), |found| found + end.len())
@@ -73,7 +73,8 @@ impl<'s> Tokens<'s> {
         }
     }
 
-    /// The length of what begins with a quote: `"..."`, `r#"..."#`, `b"..."`, `'.'`; none if nothing does.
+    /// Returns the length of the quoted literal at the current position, if any: `"..."`, `r#"..."#`, `b"..."` or
+    /// `'.'`.
     fn quoted(&self) -> Option<usize> {
         let rest = self.rest();
         let bare = rest.strip_prefix('b').unwrap_or(rest);
@@ -90,11 +91,11 @@ impl<'s> Tokens<'s> {
         let quote = bare.chars().next().filter(|c| matches!(c, '"' | '\''))?;
         let mut escaped = false;
         for (i, c) in bare.char_indices().skip(1) {
-            // `'''` is a quote in quotes.
+            // `'''` is a character literal that contains a quote.
             if c == quote && !escaped && !(quote == '\'' && i == 1) {
                 return Some(prefix + i + 1);
             }
-            // A stray apostrophe must not swallow the rest of the file.
+            // A stray apostrophe must not consume the rest of the file.
             if quote == '\'' && i > 12 {
                 return Some(prefix + 1);
             }
@@ -125,7 +126,7 @@ impl Iterator for Tokens<'_> {
     }
 }
 
-/// The length of a run up to a blank, a bracket, a comma, a colon, a quote or a comment; at least one character.
+/// Returns the length up to the next whitespace, bracket, comma, colon, quote or comment, and at least one character.
 fn word(rest: &str) -> usize {
     let mut chars = rest.char_indices().skip(1);
     chars
@@ -143,12 +144,12 @@ fn word(rest: &str) -> usize {
         .map_or(rest.len(), |(i, _)| i)
 }
 
-/// What ron takes for a blank, and the mark that some editors put in front of a file.
+/// Returns whether `c` is RON whitespace or a byte order mark.
 fn is_blank(c: char) -> bool {
     c.is_whitespace() || matches!(c, '\u{200e}' | '\u{200f}' | '\u{feff}')
 }
 
-/// Without blanks and comments at both ends: the range of what is left, empty if nothing is.
+/// Returns the range of `text` without leading and trailing whitespace and comments. The range may be empty.
 pub(crate) fn trimmed(text: &str) -> Range<usize> {
     let mut tokens = Tokens::of(text).map(|(_, range)| range);
     match tokens.next() {
@@ -157,20 +158,20 @@ pub(crate) fn trimmed(text: &str) -> Range<usize> {
     }
 }
 
-/// What is wrong with the brackets of a text.
+/// An error in bracket nesting.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum BracketError {
-    /// More open brackets than the limit.
+    /// The nesting depth exceeds the limit.
     TooDeep(Range<usize>),
-    /// Never closed.
+    /// An opening bracket has no closing bracket.
     Unclosed(Range<usize>),
-    /// Closed by a bracket of another kind: where each stands.
+    /// The opening and closing brackets are of different kinds.
     Crossed(Range<usize>, Range<usize>),
-    /// Never opened.
+    /// A closing bracket has no opening bracket.
     Unopened(Range<usize>),
 }
 
-/// Checks depth and pairs of brackets.
+/// Checks that brackets are balanced and within the depth limit.
 pub(crate) fn brackets(text: &str, limit: usize) -> Result<(), BracketError> {
     let mut open: Vec<(u8, Range<usize>)> = Vec::new();
     let mut crossed = Ok(());
@@ -195,7 +196,7 @@ pub(crate) fn brackets(text: &str, limit: usize) -> Result<(), BracketError> {
     }
 }
 
-/// The bracket that closes `open`.
+/// Returns the closing bracket for `open`.
 pub(crate) fn closing(open: u8) -> u8 {
     match open {
         b'(' => b')',

@@ -1,56 +1,61 @@
-//! Quantities with units: times and sizes.
+//! Durations and sizes with units.
 
-use super::place::Place;
-use super::problem::{Code, Problem};
+use super::diagnostic::{Code, Diagnostic};
+use super::source_span::SourceSpan;
 use super::words::{shown, similar};
-use sim_core::kernel::time::{Span, SpanError};
+use sim_core::kernel::time::{ParseDurationError, SimDuration};
 use std::fmt;
 
-/// A length of time with a sign, in nanoseconds: ahead is above zero.
+/// A signed duration in nanoseconds. A positive offset means ahead.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Offset(i64);
 
 impl Offset {
-    /// `ns` nanoseconds.
+    /// Creates an offset of `ns` nanoseconds.
     #[must_use]
     pub const fn from_nanos(ns: i64) -> Offset {
         Offset(ns)
     }
 
-    /// In nanoseconds.
+    /// Returns the offset in nanoseconds.
     #[must_use]
     pub const fn as_nanos(self) -> i64 {
         self.0
     }
 }
 
-/// As a [`Span`], with a minus in front if it is below zero.
+/// Formats the offset like a [`SimDuration`], with a minus sign if it is negative.
 impl fmt::Display for Offset {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sign = if self.0 < 0 { "-" } else { "" };
-        write!(f, "{sign}{}", Span::from_nanos(self.0.unsigned_abs()))
+        write!(
+            f,
+            "{sign}{}",
+            SimDuration::from_nanos(self.0.unsigned_abs())
+        )
     }
 }
 
-/// A time that is none. `text` is what is taken for a time: the text at `place`, or the value of its parameter.
-pub(crate) fn bad_time(place: Place, text: &str, error: SpanError) -> Problem {
+/// Returns the diagnostic for an invalid duration. `text` is the string at `place`, or the value of the parameter that
+/// it names.
+pub(crate) fn bad_time(place: SourceSpan, text: &str, error: ParseDurationError) -> Diagnostic {
     let units = TIME_UNITS.join(", ");
     let short = shown(text.trim());
     match error {
-        SpanError::NoUnit => {
-            let problem = Problem::error(Code::S110, place, error.to_string())
-                .label(format!("{short} what?"));
+        ParseDurationError::MissingUnit => {
+            let problem = Diagnostic::error(Code::S110, place, error.to_string())
+                .label(format!("{short} has no unit"));
             let edits = vec![(place.range(), format!("\"{short}ms\""))];
             problem.help(
-                format!("write the time as text with a unit ({units})"),
+                format!("write the duration as a string with a unit ({units})"),
                 edits,
             )
         }
-        SpanError::UnknownUnit => {
+        ParseDurationError::UnknownUnit => {
             let unit = text
                 .trim_start_matches(|c: char| c.is_ascii_digit() || matches!(c, '.' | '_' | ' '));
-            let problem = Problem::error(Code::S111, place, error.to_string())
-                .label(format!("one of {units}"));
+            let problem = Diagnostic::error(Code::S111, place, error.to_string())
+                .label(format!("expected one of {units}"));
             let known = match unit.to_lowercase().as_str() {
                 "sec" | "secs" | "second" | "seconds" => Some("s"),
                 "m" | "mins" | "minute" | "minutes" => Some("min"),
@@ -69,26 +74,26 @@ pub(crate) fn bad_time(place: Place, text: &str, error: SpanError) -> Problem {
                 None => problem,
             }
         }
-        SpanError::NoNumber if short.starts_with(['-', '+']) => {
-            let problem = Problem::error(Code::S111, place, "this time cannot have a sign");
+        ParseDurationError::MissingNumber if short.starts_with(['-', '+']) => {
+            let problem = Diagnostic::error(Code::S111, place, "this duration cannot have a sign");
             let edits = vec![(place.range(), format!("\"{}\"", &short[1..]))];
             problem
-                .label("never below zero")
-                .help("leave out the sign", edits)
+                .label("unexpected sign")
+                .help("remove the sign", edits)
         }
-        other => Problem::error(Code::S111, place, other.to_string())
-            .label("write it like \"250us\" or \"1.5s\""),
+        other => Diagnostic::error(Code::S111, place, other.to_string())
+            .label("expected a duration such as \"250us\" or \"1.5s\""),
     }
 }
 
-/// The units of a time.
+/// The duration units.
 pub(crate) const TIME_UNITS: [&str; 6] = ["ns", "us", "ms", "s", "min", "h"];
 
-/// The units of a size, and by how many bits each shifts.
+/// The size units, each with the base-2 logarithm of its size in bytes.
 pub(crate) const BYTE_UNITS: [(&str, u32); 5] =
     [("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10), ("B", 0)];
 
-/// The bytes that a text says; none if it has no whole number, or no unit.
+/// Parses a size into bytes. Returns `None` unless the input is an integer with a unit.
 #[must_use]
 pub fn read_bytes(text: &str) -> Option<u64> {
     let text = text.trim();
@@ -99,7 +104,7 @@ pub fn read_bytes(text: &str) -> Option<u64> {
     text[..end].parse::<u64>().ok()?.checked_mul(1 << shift)
 }
 
-/// A size with the largest unit that leaves a whole number: `2GiB`.
+/// Formats a size with the largest unit that divides it: `2GiB`.
 #[must_use]
 pub fn bytes_text(bytes: u64) -> String {
     let whole = |shift: u32| bytes > 0 && bytes.trailing_zeros() >= shift;
@@ -110,7 +115,7 @@ pub fn bytes_text(bytes: u64) -> String {
     format!("{}{unit}", bytes >> shift)
 }
 
-/// A size in the largest unit that leaves two digits: `15MiB`.
+/// Formats an approximate size with the largest unit that keeps two digits: `15MiB`.
 #[must_use]
 pub fn rounded_bytes(bytes: u64) -> String {
     let large = |(_, shift): &(&str, u32)| bytes >> shift >= 10;

@@ -2,7 +2,7 @@
 
 use super::fields::{At, Notation};
 use super::forms::Form;
-use super::resolved::Ron;
+use super::resolved::RonValue;
 use super::sets::Node;
 
 /// Alternative values of a setting, or operations of a workload, each written in RON.
@@ -54,11 +54,11 @@ impl<F: Form> Form for Varied<F> {
         }
     }
 
-    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(F::Value, Ron)> {
+    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(F::Value, RonValue)> {
         self.form.read(at, node)
     }
 
-    fn instead(&mut self, at: At<'_, '_>) -> (F::Value, Option<Ron>) {
+    fn instead(&mut self, at: At<'_, '_>) -> (F::Value, Option<RonValue>) {
         self.form.instead(at)
     }
 }

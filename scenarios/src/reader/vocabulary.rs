@@ -1,37 +1,38 @@
-//! What documentation tells: fields, and the names that they offer to choose from.
+//! Reference documentation for fields and their named options.
 
-/// Names that fields offer to choose from.
+/// A set of named options that fields accept.
 #[derive(Debug)]
 pub struct Vocabulary {
-    /// What one of them is called in messages; as the field is, if this is empty.
+    /// The noun for an option in diagnostics. If empty, the field name is used.
     pub(crate) noun: &'static str,
-    /// The command that tells more of them, if there is one: `list delays`.
+    /// The command that describes the options, if any: `list delays`.
     pub(crate) told_by: &'static str,
-    /// Where an example stands in a scenario: instead of the dots.
+    /// A scenario fragment in which an example replaces the dots.
     pub(crate) around: &'static str,
-    /// The names.
+    /// The options.
     pub(crate) words: &'static [Word],
-    /// Fields with these names may offer those of another vocabulary too.
+    /// Another vocabulary whose options these fields may also accept.
     pub(crate) like: Option<&'static Vocabulary>,
-    /// A text alone stands for this name with the text in its brackets; for nothing, if this is empty.
+    /// The option for which a bare string is shorthand, with the string as its argument. Empty if there is no
+    /// shorthand.
     pub(crate) plain: &'static str,
-    /// What stands in the brackets depends on whose field it is.
+    /// Whether the arguments of an option depend on the field that uses it.
     pub(crate) varies: bool,
 }
 
-/// One name.
+/// A named option.
 #[derive(Debug)]
 pub struct Word {
-    /// As it is written.
+    /// The name as written in a scenario.
     pub(crate) name: &'static str,
-    /// In one line; empty if what is inside says it all.
+    /// One-line description. Empty if the descriptions of its fields are sufficient.
     pub(crate) meaning: &'static str,
-    /// How it may be written.
+    /// Example usage.
     pub(crate) example: &'static str,
 }
 
 impl Word {
-    /// A name without brackets, and what it means in one line.
+    /// Creates an option with no arguments and a one-line description.
     #[must_use]
     pub const fn named(name: &'static str, meaning: &'static str) -> Word {
         Word {
@@ -41,8 +42,8 @@ impl Word {
         }
     }
 
-    /// The name is that with which the example begins, if it begins with one. `meaning` comes from a comment: it has a
-    /// blank in front.
+    /// Creates an option named after the identifier at the start of `example`, if any. `meaning` comes from a doc
+    /// comment, so it has a leading space.
     pub(crate) const fn new(meaning: &'static str, example: &'static str) -> Word {
         let bytes = example.as_bytes();
         let mut end = 0;
@@ -61,7 +62,8 @@ impl Word {
 }
 
 impl Vocabulary {
-    /// The words of a parameter. `around` shows where it stands in a scenario, with dots for the word: `protocol: Raft(bug: ..)`.
+    /// Creates the vocabulary of a setting. `around` is a scenario fragment with dots in place of the option:
+    /// `protocol: Raft(bug: ..)`.
     #[must_use]
     pub const fn new(around: &'static str, words: &'static [Word]) -> Vocabulary {
         Vocabulary {
@@ -71,13 +73,13 @@ impl Vocabulary {
         }
     }
 
-    /// What a name means; empty if that is not told.
+    /// Returns the description of an option, or an empty string if it has none.
     #[must_use]
     pub fn meaning(&'static self, name: &str) -> &'static str {
         self.find(name).map_or("", |(word, _)| word.meaning)
     }
 
-    /// The word for a name, and the vocabulary that it belongs to.
+    /// Returns the option with this name and the vocabulary that declares it.
     pub(crate) fn find(&'static self, name: &str) -> Option<(&'static Word, &'static Vocabulary)> {
         match self.words.iter().find(|word| word.name == name) {
             Some(word) => Some((word, self)),
@@ -85,13 +87,13 @@ impl Vocabulary {
         }
     }
 
-    /// The vocabulary that this one is like in the end.
+    /// Returns the last vocabulary in the chain of `like` links.
     pub(crate) fn root(&self) -> &Vocabulary {
         self.like.map_or(self, Vocabulary::root)
     }
 }
 
-/// What a vocabulary says of itself if nothing is written.
+/// The default values for the fields of a [`Vocabulary`].
 pub(crate) const NOTHING: Vocabulary = Vocabulary {
     noun: "",
     told_by: "",
@@ -102,37 +104,37 @@ pub(crate) const NOTHING: Vocabulary = Vocabulary {
     varies: false,
 };
 
-/// One field, as `stormglass explain` shows it.
+/// The documentation of a field, as shown by `stormglass explain`.
 #[derive(Clone, Debug)]
 pub struct FieldDoc {
-    /// `scenario.network.loss`; of a constructor's argument `scenario.network.latency.Uniform.min`.
+    /// The field's path: `scenario.network.loss`, or `scenario.network.latency.Uniform.min` for an option's argument.
     pub path: String,
-    /// What may be written: `probability`.
+    /// The type of value accepted: `probability`.
     pub kind: String,
-    /// What is taken if nothing is written; empty if that is nothing. None if something has to be written.
+    /// The default value. Empty for an optional field without a default, and `None` for a required field.
     pub default: Option<String>,
-    /// In one line.
+    /// One-line description.
     pub doc: &'static str,
-    /// The names to choose from.
+    /// The names of the accepted options.
     pub options: Vec<String>,
-    /// An argument without a name: `Fixed("1ms")`.
+    /// Whether the field is a positional argument: `Fixed("1ms")`.
     pub positional: bool,
     pub(crate) vocabulary: Option<&'static Vocabulary>,
 }
 
 impl FieldDoc {
-    /// The word for one of its options, and whose it is.
+    /// Returns one of the field's options and the vocabulary that declares it.
     pub(crate) fn word(&self, option: &str) -> Option<(&'static Word, &'static Vocabulary)> {
         self.vocabulary?.find(option)
     }
 
-    /// What one of its options means, in one line; none if the fields inside it say it all.
+    /// Returns the one-line description of an option, or `None` if only its fields are documented.
     #[must_use]
     pub fn meaning(&self, option: &str) -> Option<&'static str> {
         Some(self.word(option)?.0.meaning)
     }
 
-    /// Are its options explained, and told by no command of their own?
+    /// Returns whether the options have descriptions and no dedicated command lists them.
     #[must_use]
     pub fn explains_options(&self) -> bool {
         let is_it = |vocabulary: &Vocabulary| {
@@ -141,7 +143,7 @@ impl FieldDoc {
         self.vocabulary.is_some_and(is_it)
     }
 
-    /// How one of its options may be written, as a field of a scenario.
+    /// Returns an example of an option as a scenario field.
     #[must_use]
     pub fn example(&self, option: &str) -> Option<String> {
         let (word, vocabulary) = self.word(option)?;
@@ -151,7 +153,7 @@ impl FieldDoc {
         Some(vocabulary.around.replace("..", word.example))
     }
 
-    /// Does `other` offer the same, so that it is enough to explain one of them?
+    /// Returns whether `other` accepts the same options, so that only one of the two needs to be documented.
     #[must_use]
     pub fn offers_what(&self, other: &FieldDoc) -> bool {
         match (self.vocabulary, other.vocabulary) {

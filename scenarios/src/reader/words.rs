@@ -1,11 +1,11 @@
-//! Words for people: suggestions for misspelt names, lists, and foreign text made harmless.
+//! Helpers for messages: spelling suggestions, lists and sanitizing of user input.
 
-pub(crate) use sim_core::kernel::text::is_harmless;
+pub(crate) use sim_core::kernel::text::is_printable;
 
-/// The candidate that was probably meant.
+/// Returns the candidate most similar to `name`, if one is close enough.
 #[must_use]
 pub fn similar<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    // The measures take quadratic time, and nobody misspells by so much.
+    // The distance metrics take quadratic time, and a name this long is not a typo.
     if name.len() > 64 {
         return None;
     }
@@ -15,7 +15,7 @@ pub fn similar<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) ->
     for candidate in candidates.into_iter().filter(|other| other.len() <= 4_096) {
         let other = candidate.to_lowercase();
         let distance = strsim::damerau_levenshtein(&lower, &other);
-        // Of two letters one may be wrong; of one none, or `k` would suggest `n`.
+        // Allow one edit in a two-letter name, but none in a one-letter name, or `k` would suggest `n`.
         let near = distance <= 2.min(name.chars().count() / 2)
             || strsim::jaro_winkler(&lower, &other) >= 0.85;
         if near && best.is_none_or(|(least, _)| distance < least) {
@@ -25,7 +25,7 @@ pub fn similar<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) ->
     best.map(|(_, candidate)| candidate)
 }
 
-/// `a, b, c`; cut when there are too many to read.
+/// Joins names as `a, b, c`, truncating a long list.
 pub(crate) fn listed<S: AsRef<str>>(names: impl IntoIterator<Item = S>) -> String {
     let names: Vec<String> = names.into_iter().map(|name| shown(name.as_ref())).collect();
     let more = names.len().saturating_sub(LISTED_MAX);
@@ -36,7 +36,7 @@ pub(crate) fn listed<S: AsRef<str>>(names: impl IntoIterator<Item = S>) -> Strin
     text
 }
 
-/// The same, or that there are none.
+/// Like `listed`, but states explicitly that an empty list has no entries.
 pub(crate) fn listed_or_none<S: AsRef<str>>(names: impl IntoIterator<Item = S>) -> String {
     match listed(names) {
         names if names.is_empty() => "none".to_owned(),
@@ -46,12 +46,12 @@ pub(crate) fn listed_or_none<S: AsRef<str>>(names: impl IntoIterator<Item = S>) 
 
 const LISTED_MAX: usize = 24;
 
-/// A piece of somebody's text, fit for a message: short, on one line, without control characters.
+/// Truncates and sanitizes user input for use in a one-line message.
 pub(crate) fn shown(text: &str) -> String {
     harmless(text, SHOWN_MAX)
 }
 
-/// `text` without anything that could upset a terminal, cut after some `most` bytes.
+/// Sanitizes `text` for a terminal and truncates it to about `most` bytes.
 pub(crate) fn harmless(text: &str, most: usize) -> String {
     let mut out = String::new();
     for c in text.chars() {
@@ -59,7 +59,7 @@ pub(crate) fn harmless(text: &str, most: usize) -> String {
             out.push('…');
             break;
         }
-        if is_harmless(c) {
+        if is_printable(c) {
             out.push(c)
         } else {
             out.extend(c.escape_unicode())

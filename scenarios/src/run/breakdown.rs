@@ -1,4 +1,4 @@
-//! What a figure that is too high is made of.
+//! Breaks down a metric that violates its bound into its components.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -7,35 +7,37 @@ use abstractions::rpc::property::Availability;
 use sim_core::kernel::id::NodeId;
 
 use super::Reason;
-use crate::metrics::{Figure, Metrics};
+use crate::metrics::{MetricValue, Metrics};
 
-/// The kinds of messages behind a count of messages, or who did what is counted, and to whom.
-pub(super) fn of(metrics: &Metrics, metric: &str) -> Option<Reason> {
-    kinds(metrics, metric).or_else(|| pairs(metrics, metric))
+/// Breaks down a count by message kind, or else by pair of nodes.
+pub(super) fn of_count(metrics: &Metrics, metric: &str) -> Option<Reason> {
+    by_message_kind(metrics, metric).or_else(|| pairs(metrics, metric))
 }
 
 /// Lists the unsuccessful calls by outcome, if `metric` is their success ratio.
 pub(super) fn failed_calls(metrics: &Metrics, metric: &str) -> Option<Reason> {
     let part = |name: &&str| {
-        let count = metrics.get(name).filter(|it| *it != Figure::Whole(0))?;
+        let count = metrics
+            .get(name)
+            .filter(|it| *it != MetricValue::Whole(0))?;
         Some(format!("{name} {count}"))
     };
     let parts: Vec<String> = Availability::FAILURES.iter().filter_map(part).collect();
     (metric == "success_ratio" && !parts.is_empty()).then(|| reason(parts.join(", ")))
 }
 
-/// Most kinds of messages that are told one by one.
+/// Maximum number of message kinds that are listed individually.
 const KINDS_MAX: usize = 8;
 
-/// Most nodes of which it is told what they did to others.
-const ACTORS_MAX: usize = 4;
+/// Maximum number of nodes that are listed individually.
+const NODES_MAX: usize = 4;
 
-/// The kinds of messages that make up a count of messages, the most frequent first.
-fn kinds(metrics: &Metrics, metric: &str) -> Option<Reason> {
+/// Breaks down a message count by message kind, most frequent first.
+fn by_message_kind(metrics: &Metrics, metric: &str) -> Option<Reason> {
     let all = metrics.counters.kinds.iter().map(|(kind, _)| kind);
     let count = |kind| Some((kind, metrics.of_kind(metric, kind)?));
-    let mut all: Vec<(&str, Figure)> = all.filter_map(count).collect();
-    all.retain(|(_, count)| *count != Figure::Whole(0));
+    let mut all: Vec<(&str, MetricValue)> = all.filter_map(count).collect();
+    all.retain(|(_, count)| *count != MetricValue::Whole(0));
     all.sort_by(|(_, a), (_, b)| b.number().total_cmp(&a.number()));
     let mut parts: Vec<String> = all
         .iter()
@@ -48,34 +50,39 @@ fn kinds(metrics: &Metrics, metric: &str) -> Option<Reason> {
     (!parts.is_empty()).then(|| reason(parts.join(", ")))
 }
 
-/// Who did what is counted, and to whom: `by node 2: 3 of node 0, 1 of node 1`, those who did most first.
+/// Breaks down a count by acting node and target node, highest total first: `by node 2: 3 for node 0, 1 for node 1`.
 fn pairs(metrics: &Metrics, metric: &str) -> Option<Reason> {
     let (_, pairs) = metrics.pairs().find(|(name, _)| *name == metric)?;
-    let mut by: BTreeMap<NodeId, Vec<(NodeId, u64)>> = BTreeMap::new();
-    for ((who, whom), count) in pairs {
-        by.entry(*who).or_default().push((*whom, *count));
+    let mut by_actor: BTreeMap<NodeId, Vec<(NodeId, u64)>> = BTreeMap::new();
+    for ((actor, target), count) in pairs {
+        by_actor.entry(*actor).or_default().push((*target, *count));
     }
-    let mut by: Vec<_> = by.into_iter().collect();
-    by.sort_by_key(|(_, of)| Reverse(of.iter().map(|(_, count)| count).sum::<u64>()));
-    let told = by.iter().take(ACTORS_MAX).map(|(who, of)| {
-        let of = of
+    let mut by_actor: Vec<_> = by_actor.into_iter().collect();
+    by_actor
+        .sort_by_key(|(_, targets)| Reverse(targets.iter().map(|(_, count)| count).sum::<u64>()));
+    let parts = by_actor.iter().take(NODES_MAX).map(|(actor, targets)| {
+        let targets = targets
             .iter()
-            .map(|(whom, count)| format!("{count} of node {}", whom.0));
-        format!("by node {}: {}", who.0, of.collect::<Vec<_>>().join(", "))
+            .map(|(target, count)| format!("{count} for node {}", target.0));
+        format!(
+            "by node {}: {}",
+            actor.0,
+            targets.collect::<Vec<_>>().join(", ")
+        )
     });
-    let mut told: Vec<String> = told.collect();
-    if by.len() > ACTORS_MAX {
-        told.push(format!("{} more nodes", by.len() - ACTORS_MAX));
+    let mut parts: Vec<String> = parts.collect();
+    if by_actor.len() > NODES_MAX {
+        parts.push(format!("{} more nodes", by_actor.len() - NODES_MAX));
     }
-    (!told.is_empty()).then(|| reason(told.join("; ")))
+    (!parts.is_empty()).then(|| reason(parts.join("; ")))
 }
 
-/// A reason that is no event.
+/// Returns a reason that does not refer to an event.
 const fn reason(text: String) -> Reason {
     Reason {
         event: 0,
         text,
         cause: None,
-        place: None,
+        span: None,
     }
 }

@@ -1,59 +1,64 @@
-//! The cluster that a scenario describes, as the protocol that it chose takes it.
+//! Builds the cluster configuration that a scenario passes to its protocol.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use abstractions::link::{
-    BACKLOG, Keyring, LinkChoice, Pace, Retransmission, Rto, Stubbornness, Ttl, Until,
+    CongestionControl, DEFAULT_MAX_BACKLOG, Keyring, LinkConfig, RetransmissionConfig,
+    RetransmitUntil, Rto, StubbornConfig, Ttl,
 };
-use sim_core::kernel::property::{Metric, Unit};
-use sim_core::kernel::time::Span;
+use sim_core::kernel::property::{Metric, MetricKind};
+use sim_core::kernel::time::SimDuration;
 use sim_core::sim::AnyEngine;
-use sim_core::trace::{Recorder, Sink};
+use sim_core::trace::{Recorder, TraceSink};
 
-use super::plan::{self, Faults};
+use super::plan::{self, PlannedFaults};
 
-use crate::format::{self, Layer, Probability, Retries, Routing, Scenario, Sentence};
+use crate::format::{
+    self, AssertionKind, LinkLayerSpec, Probability, RetransmitSettings, Routing, Scenario,
+};
 use crate::metrics::MEMORY;
-use crate::stage::{Asked, Experiment, Keys, Links, Watched};
+use crate::stage::{Experiment, Keys, Links, RequestedProperty, Watched};
 
-/// The keys that a simulation deals: they come from the seed.
+/// Returns the cryptographic keys of a simulation, derived from the seed.
 #[must_use]
-pub fn keys_of_seed(seed: u64) -> Keys {
-    Rc::new(move |node| Keyring::of_seed(seed, node))
+pub fn keys_from_seed(seed: u64) -> Keys {
+    Rc::new(move |node| Keyring::from_seed(seed, node))
 }
 
-/// How much to record.
+/// The level of detail and the maximum length of a trace.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Recording {
+pub(super) struct RecordingOptions {
     pub(super) details: bool,
     pub(super) limit: usize,
 }
 
-/// How much to record, and where it goes if it is not kept in memory.
-pub(super) type Recorded<'s> = (Recording, Option<&'s mut dyn Sink>);
+/// Recording options, and the sink that receives the trace if it is not kept in memory.
+pub(super) type RecordingTarget<'s> = (RecordingOptions, Option<&'s mut dyn TraceSink>);
 
-/// Which delays messages have.
+/// The source of message latencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Latency {
-    /// Those of the scenario.
-    AsWritten,
-    /// One millisecond each, to count steps.
+pub(super) enum LatencyMode {
+    /// The latencies that the scenario specifies.
+    Configured,
+    /// One millisecond per message, for counting communication steps.
     Unit,
 }
 
-/// All that a scenario says of a cluster, but its protocol.
-pub(super) fn cluster(scenario: &Scenario, latency: Latency, keys: Keys) -> Experiment {
-    let Faults { list, behaviours } = plan::faults(scenario);
-    let places = 0..scenario.workload.len();
+/// Builds the protocol-independent part of a cluster from a scenario.
+pub(super) fn build_cluster(scenario: &Scenario, latency: LatencyMode, keys: Keys) -> Experiment {
+    let PlannedFaults { list, behaviors } = plan::faults(scenario);
+    let indices = 0..scenario.workload.len();
     Experiment {
         setup: plan::setup(scenario, list, latency),
-        behaviours,
+        behaviours: behaviors,
         links: links(scenario),
         may_duplicate: may_duplicate(scenario),
         keys,
-        jobs: places.map(|place| plan::order(scenario, place)).collect(),
-        watched: watched(scenario),
+        jobs: indices
+            .map(|index| plan::scheduled_job(scenario, index))
+            .collect(),
+        watched: checks_and_metrics(scenario),
         part: None,
         witness: None,
         witnessed_end: Rc::default(),
@@ -63,31 +68,32 @@ pub(super) fn cluster(scenario: &Scenario, latency: Latency, keys: Keys) -> Expe
 /// Returns whether a message from a correct node can reach the protocol more than once.
 fn may_duplicate(scenario: &Scenario) -> bool {
     let network = &scenario.network;
-    let overrides = network.between.iter().filter_map(|it| it.differs.duplicate);
+    let overrides = network.between.iter().filter_map(|it| it.changes.duplicate);
     let mut listed = BTreeSet::new();
     let mut deliveries = network.deliver.iter().flatten();
     let network_duplicates = overrides
         .chain([network.duplicate])
         .any(|p| p != Probability::NEVER)
         || deliveries.any(|delivery| !listed.insert(&delivery.message));
-    let (format::Links::Built(layer) | format::Links::Weaker(layer)) = scenario.links else {
+    let (format::LinkSpec::Built(layer) | format::LinkSpec::Weaker(layer)) = scenario.links else {
         return network_duplicates;
     };
     match layer {
-        Layer::FairLoss | Layer::Batching(_) => network_duplicates,
-        Layer::Logged(_) => false,
-        // These retransmit, and a receiver that restarts forgets what it has delivered.
-        Layer::Stubborn { .. } | Layer::Reliable(_) | Layer::Fifo(_) | Layer::Authenticated(_) => {
-            true
-        }
+        LinkLayerSpec::FairLoss | LinkLayerSpec::Batching(_) => network_duplicates,
+        // These links retransmit, and a receiver that restarts delivers messages again: it has forgotten them, or replays its log.
+        LinkLayerSpec::Stubborn { .. }
+        | LinkLayerSpec::Reliable(_)
+        | LinkLayerSpec::Logged(_)
+        | LinkLayerSpec::Fifo(_)
+        | LinkLayerSpec::Authenticated(_) => true,
     }
 }
 
-/// Records a run.
-pub(super) fn record<'s>(
+/// Enables trace recording on the engine.
+pub(super) fn enable_recording<'s>(
     engine: &mut AnyEngine<'s>,
     scenario: &Scenario,
-    (Recording { details, limit }, sink): Recorded<'s>,
+    (RecordingOptions { details, limit }, sink): RecordingTarget<'s>,
 ) {
     let recorder = Recorder::new(details, limit);
     engine.record(match sink {
@@ -96,59 +102,65 @@ pub(super) fn record<'s>(
     });
 }
 
-/// What is judged and measured in a run.
-pub(super) fn watched(scenario: &Scenario) -> Watched {
-    let properties = judged(scenario).map(|(place, name, within)| Asked {
+/// Returns the properties to check and the metrics to measure in a run.
+pub(super) fn checks_and_metrics(scenario: &Scenario) -> Watched {
+    let properties = property_assertions(scenario).map(|(index, name, within)| RequestedProperty {
         name: name.to_owned(),
         within,
-        whom: scenario.expect[place].whom.clone(),
+        whom: scenario.expect[index].scope.clone(),
     });
     let metrics = scenario.protocol.metrics().into_iter();
     let mut assertions = scenario.expect.iter();
-    let checks_recovery = assertions.any(|one| matches!(one.sentence, Sentence::Recovery { .. }));
-    let asked: Vec<Metric> = metrics
+    let checks_recovery = assertions.any(|one| matches!(one.kind, AssertionKind::Recovery { .. }));
+    let requested: Vec<Metric> = metrics
         .filter(|metric| {
-            scenario.asks_for(metric.name)
+            scenario.uses_metric(metric.name)
                 || checks_recovery && metric.name == "pending_calls"
                 // The explanation of a low ratio lists the failed calls by outcome.
-                || metric.name == "unknown_calls" && scenario.asks_for("success_ratio")
+                || metric.name == "unknown_calls" && scenario.uses_metric("success_ratio")
         })
         .collect();
     Watched {
-        levels: asked.iter().any(|metric| metric.unit == Unit::Level),
-        memory: scenario.asks_for(MEMORY.name),
+        levels: requested
+            .iter()
+            .any(|metric| metric.kind == MetricKind::Gauge),
+        memory: scenario.uses_metric(MEMORY.name),
         properties: properties.collect(),
-        metrics: asked.iter().map(|metric| metric.name).collect(),
+        metrics: requested.iter().map(|metric| metric.name).collect(),
         overlay: scenario.overlay.clone(),
         period: scenario.protocol.period(),
     }
 }
 
-/// The expectations that are judged by a property while the run goes on: place, property, and how long it may be owed.
-pub(super) fn judged(scenario: &Scenario) -> impl Iterator<Item = (usize, &str, Span)> {
+/// Returns the assertions that need a property checker during the run, as (index, property name, deadline).
+pub(super) fn property_assertions(
+    scenario: &Scenario,
+) -> impl Iterator<Item = (usize, &str, SimDuration)> {
     let properties = scenario.protocol.properties();
-    let is_property = move |name: &str| properties.iter().any(|about| about.name == name);
-    let asked = scenario
+    let is_property = move |name: &str| properties.iter().any(|info| info.name == name);
+    let requested = scenario
         .expect
         .iter()
         .enumerate()
-        .filter(|(_, expectation)| expectation.is_asked());
-    asked.filter_map(move |(place, expectation)| match &expectation.sentence {
-        Sentence::Always { property } => Some((place, property.as_str(), Span::ZERO)),
-        Sentence::Eventually { property, within } => Some((place, property.as_str(), *within)),
-        // A goal is a mark, or a property that has to find something to judge.
-        Sentence::Sometimes { goal } if is_property(goal) => {
-            Some((place, goal.as_str(), Span::MAX))
+        .filter(|(_, assertion)| assertion.is_enabled());
+    requested.filter_map(move |(index, assertion)| match &assertion.kind {
+        AssertionKind::Always { property } => Some((index, property.as_str(), SimDuration::ZERO)),
+        AssertionKind::Eventually { property, within } => Some((index, property.as_str(), *within)),
+        // A `sometimes` goal is either a mark or a property that must be exercised.
+        AssertionKind::Sometimes { goal } if is_property(goal) => {
+            Some((index, goal.as_str(), SimDuration::MAX))
         }
-        Sentence::Sometimes { .. } | Sentence::Metric { .. } | Sentence::Recovery { .. } => None,
+        AssertionKind::Sometimes { .. }
+        | AssertionKind::Metric { .. }
+        | AssertionKind::Recovery { .. } => None,
     })
 }
 
-/// What lies between the protocol of a scenario and the network.
+/// Returns the link and routing layers between the protocol and the network.
 fn links(scenario: &Scenario) -> Links {
     let link = match scenario.links {
-        format::Links::Assumed(_) => LinkChoice::Passing,
-        format::Links::Built(layer) | format::Links::Weaker(layer) => choice(layer),
+        format::LinkSpec::Assumed(_) => LinkConfig::PassThrough,
+        format::LinkSpec::Built(layer) | format::LinkSpec::Weaker(layer) => link_choice(layer),
     };
     let flooding = match scenario.routing {
         Routing::Direct => None,
@@ -157,27 +169,36 @@ fn links(scenario: &Scenario) -> Links {
     Links { link, flooding }
 }
 
-fn choice(layer: Layer) -> LinkChoice {
-    let patient = |retries: Retries| Retransmission {
+fn link_choice(layer: LinkLayerSpec) -> LinkConfig {
+    let retransmission = |retries: RetransmitSettings| RetransmissionConfig {
         rto: retries.rto.map_or(Rto::Estimated, Rto::Fixed),
-        attempts: retries.attempts,
-        backlog: BACKLOG,
-        pace: match retries.congestion {
-            true => Pace::Adaptive,
-            false => Pace::Full,
+        max_attempts: retries.attempts,
+        max_backlog: DEFAULT_MAX_BACKLOG,
+        congestion_control: match retries.congestion {
+            true => CongestionControl::Aimd,
+            false => CongestionControl::Disabled,
         },
     };
     match layer {
-        Layer::FairLoss => LinkChoice::Passing,
-        Layer::Batching(batching) => LinkChoice::Batching(batching),
-        Layer::Stubborn { every, acks } => LinkChoice::Stubborn(Stubbornness {
-            every,
-            until: if acks { Until::Acked } else { Until::Forever },
-            most: BACKLOG,
+        LinkLayerSpec::FairLoss => LinkConfig::PassThrough,
+        LinkLayerSpec::Batching(batching) => LinkConfig::Batching(batching),
+        LinkLayerSpec::Stubborn {
+            every: interval,
+            acks,
+        } => LinkConfig::Stubborn(StubbornConfig {
+            interval,
+            until: if acks {
+                RetransmitUntil::Acked
+            } else {
+                RetransmitUntil::Forever
+            },
+            max_messages: DEFAULT_MAX_BACKLOG,
         }),
-        Layer::Reliable(retries) => LinkChoice::Perfect(patient(retries)),
-        Layer::Logged(retries) => LinkChoice::Logged(patient(retries)),
-        Layer::Fifo(retries) => LinkChoice::Fifo(patient(retries)),
-        Layer::Authenticated(retries) => LinkChoice::Authenticated(patient(retries)),
+        LinkLayerSpec::Reliable(retries) => LinkConfig::Perfect(retransmission(retries)),
+        LinkLayerSpec::Logged(retries) => LinkConfig::Logged(retransmission(retries)),
+        LinkLayerSpec::Fifo(retries) => LinkConfig::Fifo(retransmission(retries)),
+        LinkLayerSpec::Authenticated(retries) => {
+            LinkConfig::AuthenticatedVariant(retransmission(retries))
+        }
     }
 }

@@ -1,101 +1,103 @@
-//! Running a scenario: from a plan to a verdict with reasons.
+//! Runs a scenario, evaluates its assertions and explains any violations.
 //!
 //! ```text
-//! Scenario ──plan──▶ Setup ──simulate──▶ Outcome ──judge──▶ Run (verdict, findings, metrics, trace)
-//!                                                  └─explain──▶ reasons, with lines of the file
+//! Scenario ──plan──▶ configuration ──simulate──▶ SimOutcome ──evaluate──▶ Run (verdict, assertions, metrics, trace)
+//!                                                           └─explain───▶ causes, with scenario line numbers
 //! ```
 
+mod assertions;
 mod breakdown;
 mod cluster;
 mod counterfactual;
+mod distributed;
 mod explain;
-mod judge;
-mod over_time;
-mod parts;
+mod limitations;
 mod plan;
 mod playback;
-mod reach;
 mod replications;
 mod simulate;
+mod time_series;
 
 use std::collections::BTreeMap;
 use std::ops::DerefMut;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{End, Moment};
+use sim_core::kernel::property::{Moment, RunEnd};
 use sim_core::kernel::time::SimTime;
-use sim_core::sim::{AnyEngine, CurrentActivity, Ended, MarkCount, Outcome, Part};
-use sim_core::trace::{Record, Sink, Trace, text};
+use sim_core::sim::{
+    AnyEngine, CurrentActivity, InstanceConfig, MarkCount, SimOutcome, StopReason,
+};
+use sim_core::trace::{Trace, TraceEvent, TraceSink, text};
 
-use crate::format::{Place, Resilience, Scenario, Trace as Level};
+use crate::format::{FaultTolerance, Scenario, SourceSpan, TraceLevel as Level};
 use crate::metrics::Metrics;
 use crate::stage::Experiment;
 
-pub use crate::stage::{Keys, Seen, SeenFact, Witnessed};
-pub use cluster::keys_of_seed;
-use cluster::{Latency, Recorded, Recording, cluster, record};
-pub use judge::{Finding, Reason, Status};
-use over_time::FigureReader;
-pub use over_time::TimeSeries;
-pub use parts::{PartRun, join};
-pub use plan::Split;
-pub use playback::{Change, Playback, StatusChange, playback};
+pub use crate::stage::{EncodedObservation, Keys, RecordedObservation, SharedHistory};
+pub use assertions::{AssertionResult, AssertionStatus, Reason};
+pub use cluster::keys_from_seed;
+use cluster::{LatencyMode, RecordingOptions, RecordingTarget, build_cluster, enable_recording};
+pub use distributed::{PartRun, merge_parts};
+pub use plan::PartitionLayout;
+pub use playback::{Playback, StateChange, StatusChange, playback};
 pub use replications::Replications;
 pub use simulate::{Panicked, record_panic_location};
-use simulate::{Simulated, engine, simulate};
+use simulate::{SimulationResult, build_engine, simulate};
+use time_series::MetricSampler;
+pub use time_series::TimeSeries;
 
-/// Most events that are recorded where the scenario does not say `trace: Full`.
+/// Maximum number of recorded events unless the scenario sets `trace: Full`.
 const RECORDED_MAX: usize = 100_000;
-/// Most events that are kept in memory when it does, and when a run is repeated to find out why it failed.
+/// Maximum number of events kept in memory with `trace: Full`, or when a run is repeated to explain a failure.
 const RECORDED_FULL_MAX: usize = 2_000_000;
-/// What an event takes of memory while reasons are looked for: its record, its text, and how it hangs together with others.
-const BYTES_EVENT: u64 = 160;
-/// All that a run in memory records.
-const EVERYTHING: Recording = Recording {
+/// Estimated memory per event while building an explanation, in bytes: the record, its text and the causal index.
+const BYTES_PER_EVENT: u64 = 160;
+/// The options that record a full trace in memory.
+const FULL_RECORDING: RecordingOptions = RecordingOptions {
     details: true,
     limit: RECORDED_FULL_MAX,
 };
-/// Above so many messages a run is not repeated to count its steps.
+/// Maximum number of messages for which a run is repeated to count its communication steps.
 const STEPS_MESSAGES_MAX: u64 = 1_000_000;
 
-/// How a run is to be carried out; none of it changes what happens in it.
+/// Options for running a scenario. None of them affects the events of the run.
 #[derive(Clone, Debug, Default)]
-pub struct Options {
-    /// Run twice and compare event by event.
-    pub twice: bool,
-    /// A run in which a fault never struck is inconclusive: it shows nothing about that fault.
+pub struct RunOptions {
+    /// Runs the scenario twice and compares the runs event by event.
+    pub check_determinism: bool,
+    /// Makes the run inconclusive if a fault never fired, because the run then does not test that fault.
     pub strict: bool,
-    /// Record messages, also where the scenario does not ask for it.
+    /// Records messages even if the scenario does not request a trace.
     pub record: bool,
-    /// Record everything, timers and writes too.
+    /// Records all events, including timers and disk writes.
     pub record_all: bool,
-    /// Shows what the simulation is doing, for a profiler.
+    /// A handle through which a profiler can observe the simulator's current activity.
     pub activity: Option<CurrentActivity>,
-    /// Read its figures again and again, for curves over time.
-    pub over_time: bool,
-    /// Nobody asks why a promise was broken.
-    pub without_reasons: bool,
+    /// Takes metric snapshots at regular intervals, for time series charts.
+    pub time_series: bool,
+    /// Skips the explanation of violations.
+    pub skip_explanations: bool,
 }
 
-/// How a run came out.
+/// The overall result of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Verdict {
-    /// Every expectation held.
+    /// Every assertion held.
     Pass,
-    /// The run ended too early to tell, or did not exercise what it was meant to.
+    /// The run ended too early to decide an assertion, or did not exercise it.
     Inconclusive,
-    /// An expectation was violated, or an expected violation was not found.
+    /// An assertion was violated, or an expected violation did not occur.
     Fail,
-    /// Two runs of the same scenario and seed were different.
+    /// Two runs with the same scenario and seed diverged.
     Nondeterministic,
     /// The protocol panicked.
     Panicked,
 }
 
 impl Verdict {
-    /// The word in JSON.
+    /// Returns the name of the verdict in JSON output.
     #[must_use]
-    pub const fn word(self) -> &'static str {
+    pub const fn as_str(self) -> &'static str {
         match self {
             Verdict::Pass => "pass",
             Verdict::Inconclusive => "inconclusive",
@@ -106,109 +108,111 @@ impl Verdict {
     }
 }
 
-/// A fault of the scenario, and how often it struck.
+/// A fault of the scenario and the number of times it fired.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FaultReport {
-    /// `faults[0]`, `network.loss`.
+    /// The path of the fault in the scenario, such as `faults[0]` or `network.loss`.
     pub id: String,
-    /// What it does: `crash after 2 sends`.
-    pub what: String,
-    /// How often it struck.
+    /// A description of the fault, such as `crash after 2 sends`.
+    pub description: String,
+    /// The number of times the fault fired.
     pub fired: u64,
-    /// It may as well have no effect.
-    pub may_rest: bool,
-    /// Where it is written.
-    pub place: Option<Place>,
+    /// Whether it is acceptable for the fault never to fire.
+    pub is_optional: bool,
+    /// The location of the fault in the scenario file.
+    pub span: Option<SourceSpan>,
 }
 
 impl FaultReport {
-    /// It should have struck and never did: the run shows nothing about it.
+    /// Returns whether the fault was expected to fire but never did, so that the run does not test it.
     #[must_use]
     pub const fn is_vacuous(&self) -> bool {
-        self.fired == 0 && !self.may_rest
+        self.fired == 0 && !self.is_optional
     }
 }
 
-/// More nodes were faulty than the protocol bears: whatever it did, the run says little about it.
+/// A warning that more nodes were faulty than the protocol tolerates, so that its guarantees do not apply to the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TooManyFaulty {
-    /// So many were: down for good, Byzantine, or omitting.
+    /// The number of nodes that crashed permanently, were Byzantine or omitted messages.
     pub faulty: u32,
-    /// So many it bears, and why.
-    pub bears: Resilience,
+    /// The number of faulty nodes that the protocol tolerates, and the reason for that bound.
+    pub tolerance: FaultTolerance,
 }
 
-/// One run of one scenario, judged.
+/// The results of one run of a scenario.
 #[derive(Clone, Debug)]
 pub struct Run {
-    /// The verdict.
+    /// The overall result.
     pub verdict: Verdict,
-    /// What became of each expectation.
-    pub findings: Vec<Finding>,
-    /// Why the run ended.
-    pub ended: Ended,
-    /// Faults of the network first, then those of the scenario in order.
+    /// The result of each assertion.
+    pub assertions: Vec<AssertionResult>,
+    /// The reason why the run ended.
+    pub ended: StopReason,
+    /// The network faults, followed by the scenario's faults in order.
     pub faults: Vec<FaultReport>,
-    /// Whether more failed than the protocol bears, in a scenario that does not mean to break anything.
+    /// Set if more nodes were faulty than the protocol tolerates, unless the scenario expects a violation.
     pub too_many_faulty: Option<TooManyFaulty>,
-    /// The figures.
+    /// The metrics of the whole run.
     pub metrics: Metrics,
-    /// The figures over time, as far as somebody asked for them.
-    pub over_time: TimeSeries,
-    /// Marks by name.
+    /// The metric snapshots that the assertions or options requested.
+    pub time_series: TimeSeries,
+    /// The recorded marks, by name.
     pub marks: BTreeMap<&'static str, MarkCount>,
-    /// Who crashed, and when.
+    /// The crashed nodes and the moment of each crash.
     pub crashed: BTreeMap<NodeId, Moment>,
-    /// What the states of all nodes and the graph take, in bytes, as far as that can be known.
-    pub state: u64,
-    /// 64 bits over all events.
+    /// The estimated memory used by all node states and the overlay graph, in bytes.
+    pub state_bytes: u64,
+    /// A 64-bit hash of all events.
     pub fingerprint: u64,
-    /// The trace, if one was recorded and no sink has it.
+    /// The trace, if one was recorded in memory rather than sent to a sink.
     pub trace: Option<Trace>,
-    /// Where the protocol panicked, if it did.
+    /// The panic, if the protocol panicked.
     pub panicked: Option<Panicked>,
-    /// The first event in which two runs were different, if they were.
-    pub difference: Option<Difference>,
+    /// The first divergence between two runs, if the scenario was nondeterministic.
+    pub divergence: Option<RunDivergence>,
 }
 
-/// Where two runs of the same scenario and seed part.
+/// The point at which two runs with the same scenario and seed diverge.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Difference {
-    /// The first different events of the two runs, as lines of a trace; `None` where a run had ended or was not
-    /// recorded so far.
+pub struct RunDivergence {
+    /// The first differing event of each run, as a trace line. `None` if that run had already ended or the event was
+    /// not recorded.
     pub lines: [Option<String>; 2],
-    /// The fingerprints.
+    /// The fingerprints of the two runs.
     pub fingerprints: [u64; 2],
 }
 
-/// Runs a scenario and judges it.
+/// Runs a scenario and evaluates its assertions.
 #[must_use]
-pub fn run(scenario: &Scenario, options: Options) -> Run {
+pub fn run(scenario: &Scenario, options: RunOptions) -> Run {
     run_with(scenario, options, None)
 }
 
-/// The same with a trace that goes to a sink while the run goes on, as long as it may be. If runs are compared, only traces in
-/// memory tell where they part.
-pub fn run_into(scenario: &Scenario, options: Options, sink: &mut dyn Sink) -> Run {
+/// Like [`run`], but streams the trace to `sink`, so that a full trace has no length limit.
+///
+/// If the run is nondeterministic, the first differing event is not reported, because that requires a trace in memory.
+pub fn run_into(scenario: &Scenario, options: RunOptions, sink: &mut dyn TraceSink) -> Run {
     run_with(scenario, options, Some(sink))
 }
 
-/// A part of a scenario's cluster in real time, for a driver: its processes, and what befalls them. A witness is shown all that
-/// properties are shown, for [`join`].
+/// Builds an engine that runs one part of a scenario's cluster, including its faults, under a real-time driver.
+///
+/// `witness` receives every observation that the property checkers receive, for use with [`merge_parts`].
 #[must_use]
-pub fn live(
+pub fn real_time_engine(
     scenario: &Scenario,
-    part: Part,
+    part: InstanceConfig,
     keys: Keys,
-    witness: Option<Witnessed>,
+    witness: Option<SharedHistory>,
 ) -> Box<AnyEngine<'static>> {
-    let mut engine = scenario.protocol.stage(Experiment {
+    let mut engine = scenario.protocol.build_engine(Experiment {
         part: Some(part),
         witness,
-        ..cluster(scenario, Latency::AsWritten, keys)
+        ..build_cluster(scenario, LatencyMode::Configured, keys)
     });
-    // All is recorded: a real run cannot be repeated to say why it failed.
-    record(&mut engine, scenario, (EVERYTHING, None));
+    // Record everything, because a real-time run cannot be repeated to explain a failure.
+    enable_recording(&mut engine, scenario, (FULL_RECORDING, None));
     engine
 }
 
@@ -217,44 +221,51 @@ pub fn live(
 /// # Panics
 /// If the protocol panics.
 #[must_use]
-pub fn record_history(scenario: &Scenario) -> (Vec<Seen>, End) {
-    let history = Witnessed::default();
+pub fn record_history(scenario: &Scenario) -> (Vec<RecordedObservation>, RunEnd) {
+    let history = SharedHistory::default();
     let experiment = Experiment {
         witness: Some(history.clone()),
-        ..cluster(scenario, Latency::AsWritten, keys_of_seed(scenario.seed))
+        ..build_cluster(
+            scenario,
+            LatencyMode::Configured,
+            keys_from_seed(scenario.seed),
+        )
     };
     let end = experiment.witnessed_end.clone();
-    scenario.protocol.stage(experiment).run();
-    (history.take(), end.take().expect("the run has ended"))
+    scenario.protocol.build_engine(experiment).run();
+    (
+        history.take(),
+        end.take().expect("the run should have ended"),
+    )
 }
 
-fn run_with(scenario: &Scenario, options: Options, sink: Option<&mut dyn Sink>) -> Run {
+fn run_with(scenario: &Scenario, options: RunOptions, sink: Option<&mut dyn TraceSink>) -> Run {
     run_on(
-        engine(scenario, Latency::AsWritten),
+        build_engine(scenario, LatencyMode::Configured),
         scenario,
         options,
         sink,
     )
 }
 
-/// An engine that is given, not lent, is dropped before the run is repeated for its reasons.
+/// Runs the scenario on `engine`. An owned engine is dropped before the run is repeated for an explanation.
 fn run_on<'s>(
     mut engine: impl DerefMut<Target = AnyEngine<'s>>,
     scenario: &Scenario,
-    options: Options,
-    sink: Option<&'s mut dyn Sink>,
+    options: RunOptions,
+    sink: Option<&'s mut dyn TraceSink>,
 ) -> Run {
-    let asked = match options.record_all {
+    let requested = match options.record_all {
         true => Level::Full,
         false => scenario.trace,
     };
-    let level = match asked {
+    let level = match requested {
         Level::Off | Level::Summary if !options.record => None,
-        Level::Off | Level::Summary | Level::Messages => Some(Recording {
+        Level::Off | Level::Summary | Level::Messages => Some(RecordingOptions {
             details: false,
             limit: RECORDED_MAX,
         }),
-        Level::Full => Some(Recording {
+        Level::Full => Some(RecordingOptions {
             details: true,
             limit: match sink {
                 Some(_) => usize::MAX,
@@ -264,165 +275,177 @@ fn run_on<'s>(
     };
     let recorded = level.map(|level| (level, sink));
     let activity = options.activity.as_ref();
-    let reader = FigureReader::of(scenario, options.over_time);
-    let Simulated {
+    let sampler = MetricSampler::of(scenario, options.time_series);
+    let SimulationResult {
         outcome,
-        reader,
+        sampler,
         mut panicked,
-    } = simulate(&mut engine, scenario, recorded, activity, reader);
+    } = simulate(&mut engine, scenario, recorded, activity, sampler);
     drop(engine);
-    let mut difference = options
-        .twice
-        .then(|| twice(scenario, level, &outcome))
+    let mut divergence = options
+        .check_determinism
+        .then(|| find_divergence(scenario, level, &outcome))
         .flatten();
     let mut metrics = Metrics::of(&outcome, scenario.nodes, None, scenario.protocol.metrics());
-    metrics.steps = steps(scenario, &outcome, &metrics);
-    let over_time = reader.finish(scenario, metrics);
-    let mut findings = findings(scenario, &outcome, &over_time, panicked.as_ref());
-    if !options.without_reasons && difference.is_none() {
-        difference = explain(scenario, &outcome, &mut findings, panicked.as_mut()).err();
+    metrics.steps = communication_steps(scenario, &outcome, &metrics);
+    let time_series = sampler.finish(scenario, metrics);
+    let mut assertions = evaluate_assertions(scenario, &outcome, &time_series, panicked.as_ref());
+    if !options.skip_explanations && divergence.is_none() {
+        divergence = explain(scenario, &outcome, &mut assertions, panicked.as_mut()).err();
     }
-    let judged = Judged {
-        over_time,
-        findings,
+    let evaluation = Evaluation {
+        time_series,
+        assertions,
         panicked,
-        difference,
+        divergence,
     };
-    judged.conclude(scenario, outcome, options)
+    evaluation.into_run(scenario, outcome, options)
 }
 
-/// Judges what came of a run in real time; its trace, in which all was recorded, says why. The *steps* of the books are a
-/// matter of simulations, on a network where every message takes equally long: they come from one.
+/// Evaluates the outcome of a real-time run and explains violations from its full trace.
+///
+/// `steps` is the number of communication steps. It must come from a simulation, because it is defined on a network
+/// where all messages have the same latency.
 #[must_use]
-pub fn conclude(
+pub fn evaluate_outcome(
     scenario: &Scenario,
-    outcome: Outcome,
+    outcome: SimOutcome,
     panicked: Option<Panicked>,
     steps: Option<u32>,
 ) -> Run {
     let metrics = Metrics::of(&outcome, scenario.nodes, steps, scenario.protocol.metrics());
-    let over_time = FigureReader::default().finish(scenario, metrics);
-    let mut findings = findings(scenario, &outcome, &over_time, panicked.as_ref());
+    let time_series = MetricSampler::default().finish(scenario, metrics);
+    let mut assertions = evaluate_assertions(scenario, &outcome, &time_series, panicked.as_ref());
     if let Some(trace) = outcome.trace.as_ref().filter(|trace| trace.left_out == 0) {
-        explain::explain(scenario, (trace, u64::MAX), &outcome.faults, &mut findings);
+        explain::explain(
+            scenario,
+            (trace, u64::MAX),
+            &outcome.faults,
+            &mut assertions,
+        );
     }
-    let judged = Judged {
-        over_time,
-        findings,
+    let evaluation = Evaluation {
+        time_series,
+        assertions,
         panicked,
-        difference: None,
+        divergence: None,
     };
-    judged.conclude(scenario, outcome, Options::default())
+    evaluation.into_run(scenario, outcome, RunOptions::default())
 }
 
-/// What each fault of a scenario is called in a trace, by its number: `faults[0]: crash after 2 sends`.
+/// Returns the name of each fault in a trace, indexed by fault number: `faults[0]: crash after 2 sends`.
 #[must_use]
 pub fn fault_names(scenario: &Scenario) -> Vec<String> {
     plan::fault_names(scenario)
 }
 
-/// Whom each partition of a scenario separates, in the order of their numbers.
+/// Returns the node groups of each network partition in a scenario, ordered by fault number.
 #[must_use]
-pub fn splits(scenario: &Scenario) -> Vec<Split> {
-    plan::splits(scenario)
+pub fn partition_layouts(scenario: &Scenario) -> Vec<PartitionLayout> {
+    plan::partition_layouts(scenario)
 }
 
-/// What this scenario says that a real run cannot do, a sentence each. `apart`: every process is an OS process of its own.
+/// Returns one message for each feature of the scenario that a real-time run does not support.
+///
+/// `separate_processes` specifies whether each node runs in a separate OS process.
 #[must_use]
-pub fn out_of_reach(scenario: &Scenario, apart: bool) -> Vec<String> {
-    reach::out_of_reach(scenario, apart)
+pub fn real_time_limitations(scenario: &Scenario, separate_processes: bool) -> Vec<String> {
+    limitations::real_time_limitations(scenario, separate_processes)
 }
 
-/// What is known of a run besides its outcome.
-struct Judged {
-    over_time: TimeSeries,
-    findings: Vec<Finding>,
+/// The results of evaluating an outcome.
+struct Evaluation {
+    time_series: TimeSeries,
+    assertions: Vec<AssertionResult>,
     panicked: Option<Panicked>,
-    difference: Option<Difference>,
+    divergence: Option<RunDivergence>,
 }
 
-/// What became of each expectation; nothing is asked of a protocol that panicked.
-fn findings(
+/// Evaluates the assertions. Returns no results if the protocol panicked.
+fn evaluate_assertions(
     scenario: &Scenario,
-    outcome: &Outcome,
-    over_time: &TimeSeries,
+    outcome: &SimOutcome,
+    time_series: &TimeSeries,
     panicked: Option<&Panicked>,
-) -> Vec<Finding> {
+) -> Vec<AssertionResult> {
     match panicked {
         Some(_) => vec![],
-        None => judge::judge(scenario, outcome, over_time),
+        None => assertions::evaluate(scenario, outcome, time_series),
     }
 }
 
-impl Judged {
-    fn conclude(self, scenario: &Scenario, outcome: Outcome, options: Options) -> Run {
-        let Judged {
-            over_time,
-            findings,
+impl Evaluation {
+    fn into_run(self, scenario: &Scenario, outcome: SimOutcome, options: RunOptions) -> Run {
+        let Evaluation {
+            time_series,
+            assertions,
             panicked,
-            difference,
+            divergence,
         } = self;
         let faults = plan::fault_reports(scenario, &outcome.faults);
         let too_many_faulty = too_many_faulty(scenario, &outcome);
         let vacuous = options.strict && faults.iter().any(FaultReport::is_vacuous);
-        let verdict = match (&difference, &panicked) {
+        let verdict = match (&divergence, &panicked) {
             (Some(_), _) => Verdict::Nondeterministic,
             (None, Some(_)) => Verdict::Panicked,
             (None, None) if vacuous => {
-                judge::verdict(scenario, &findings).max(Verdict::Inconclusive)
+                assertions::verdict(scenario, &assertions).max(Verdict::Inconclusive)
             }
-            (None, None) => judge::verdict(scenario, &findings),
+            (None, None) => assertions::verdict(scenario, &assertions),
         };
         Run {
             verdict,
-            findings,
-            ended: outcome.ended,
+            assertions,
+            ended: outcome.stop_reason,
             faults,
             too_many_faulty,
-            metrics: over_time.whole(),
-            over_time,
+            metrics: time_series.total(),
+            time_series,
             marks: outcome.marks,
             crashed: outcome.crashed,
-            state: outcome.state,
+            state_bytes: outcome.state_bytes,
             fingerprint: outcome.fingerprint,
             trace: outcome.trace,
             panicked,
-            difference,
+            divergence,
         }
     }
 }
 
-/// Whether more failed than the protocol bears. Who means to break a promise knows that.
-fn too_many_faulty(scenario: &Scenario, outcome: &Outcome) -> Option<TooManyFaulty> {
-    let bears = scenario.protocol.bears(scenario.nodes)?;
-    let faulty = plan::faulty(scenario, outcome);
-    let is_needed = faulty.iter().any(|node| !bears.bears(*node));
+/// Checks whether more nodes were faulty than the protocol tolerates. Scenarios that expect a violation are exempt.
+fn too_many_faulty(scenario: &Scenario, outcome: &SimOutcome) -> Option<TooManyFaulty> {
+    let tolerance = scenario.protocol.fault_tolerance(scenario.nodes)?;
+    let faulty = plan::faulty_nodes(scenario, outcome);
+    let is_needed = faulty.iter().any(|node| !tolerance.may_fail(*node));
     let faulty = u32::try_from(faulty.len()).unwrap_or(u32::MAX);
-    let broken = (faulty > bears.faulty || is_needed) && scenario.expect_violation.is_empty();
-    broken.then_some(TooManyFaulty { faulty, bears })
+    let is_exceeded =
+        (faulty > tolerance.max_faulty || is_needed) && scenario.expect_violation.is_empty();
+    is_exceeded.then_some(TooManyFaulty { faulty, tolerance })
 }
 
-/// Gives violations their reasons. To say why, everything must be known, timers too; a run that recorded less is run again, which
-/// gives the same events. Of a run that is too long for that only its beginning is known.
+/// Adds an explanation to each violation.
+///
+/// An explanation needs a full trace, including timers. If the run recorded less, it is repeated, which produces the
+/// same events. If the full trace does not fit in memory, only its beginning is used.
 ///
 /// Fails if the repeated run differs from the original, because its events would then explain nothing.
 fn explain(
     scenario: &Scenario,
-    outcome: &Outcome,
-    findings: &mut [Finding],
+    outcome: &SimOutcome,
+    assertions: &mut [AssertionResult],
     panicked: Option<&mut Panicked>,
-) -> Result<(), Difference> {
-    let has_a_story = |finding: &Finding| explain::last_that_matters(finding).is_some();
-    if !findings.iter().any(has_a_story) && panicked.is_none() {
+) -> Result<(), RunDivergence> {
+    let is_explainable = |result: &AssertionResult| explain::last_relevant_event(result).is_some();
+    if !assertions.iter().any(is_explainable) && panicked.is_none() {
         return Ok(());
     }
-    let from_trace = |trace: &Trace, known, findings: &mut [Finding]| {
-        explain::explain(scenario, (trace, known), &outcome.faults, findings);
-        for finding in findings {
-            counterfactual::clear_unrelated_faults(scenario, outcome, finding);
+    let from_trace = |trace: &Trace, known, assertions: &mut [AssertionResult]| {
+        explain::explain(scenario, (trace, known), &outcome.faults, assertions);
+        for result in assertions {
+            counterfactual::clear_unrelated_faults(scenario, outcome, result);
         }
         if let Some(panicked) = panicked {
-            panicked.why = explain::panic(scenario, trace, &outcome.faults);
+            panicked.explanation = explain::explain_panic(scenario, trace, &outcome.faults);
         }
     };
     let recorded = outcome
@@ -430,125 +453,152 @@ fn explain(
         .as_ref()
         .filter(|trace| scenario.trace == Level::Full && trace.left_out == 0);
     if let Some(trace) = recorded {
-        from_trace(trace, u64::MAX, findings);
+        from_trace(trace, u64::MAX, assertions);
         return Ok(());
     }
-    let room = room_for_events(scenario, outcome);
-    // What was on its way when the trace ended is not known to be late.
-    let known = match outcome.events <= room {
+    let budget = event_budget(scenario, outcome);
+    // A message that is in flight when the trace is truncated may still arrive in time, so use only the first half.
+    let known = match outcome.events <= budget {
         true => u64::MAX,
-        false => room / 2,
+        false => budget / 2,
     };
-    let repeated = first_events(scenario, room);
-    if outcome.events < room && repeated.fingerprint != outcome.fingerprint {
-        return Err(difference(outcome, &repeated, false));
+    let repeated = rerun_prefix(scenario, budget);
+    if outcome.events < budget && repeated.fingerprint != outcome.fingerprint {
+        return Err(describe_divergence(outcome, &repeated, false));
     }
     if let Some(trace) = &repeated.trace {
-        from_trace(trace, known, findings);
+        from_trace(trace, known, assertions);
     }
-    let without = match outcome.events <= room {
-        true => "no event of this run led to it".to_owned(),
+    let fallback = match outcome.events <= budget {
+        true => "no event in this run caused the violation".to_owned(),
         false => format!(
-            "not told: of {} events only the first {room} fit into memory (`stormglass shrink` makes the run small)",
+            "no explanation available: the run has {} events, but only the first {budget} fit in memory (use \
+                `stormglass shrink` to minimize it)",
             outcome.events
         ),
     };
-    let is_without = |finding: &&mut Finding| has_a_story(finding) && finding.why.is_empty();
-    for finding in findings.iter_mut().filter(is_without) {
-        finding.why.push(Reason {
+    let lacks_explanation =
+        |result: &&mut AssertionResult| is_explainable(result) && result.explanation.is_empty();
+    for result in assertions.iter_mut().filter(lacks_explanation) {
+        result.explanation.push(Reason {
             event: 0,
-            text: without.clone(),
+            text: fallback.clone(),
             cause: None,
-            place: None,
+            span: None,
         });
     }
     Ok(())
 }
 
-/// How many events may be kept to find reasons: they take memory, as the run itself did.
-fn room_for_events(scenario: &Scenario, outcome: &Outcome) -> u64 {
-    let free = scenario.stop.memory.saturating_sub(outcome.state);
-    (free / BYTES_EVENT).min(RECORDED_FULL_MAX as u64)
+/// Returns how many events an explanation can keep within the memory limit, after subtracting the node states.
+fn event_budget(scenario: &Scenario, outcome: &SimOutcome) -> u64 {
+    let free = scenario.stop.memory.saturating_sub(outcome.state_bytes);
+    (free / BYTES_PER_EVENT).min(RECORDED_FULL_MAX as u64)
 }
 
-/// All that happened in the first so many events.
-fn first_events(scenario: &Scenario, events: u64) -> Outcome {
-    let mut all = cluster(scenario, Latency::AsWritten, keys_of_seed(scenario.seed));
+/// Repeats the first `events` events of the run with a full trace.
+fn rerun_prefix(scenario: &Scenario, events: u64) -> SimOutcome {
+    let mut all = build_cluster(
+        scenario,
+        LatencyMode::Configured,
+        keys_from_seed(scenario.seed),
+    );
     let limits = &mut all.setup.limits;
-    limits.events = limits.events.min(events);
-    let mut engine = scenario.protocol.stage(all);
-    let recorded = Some((EVERYTHING, None));
+    limits.max_events = limits.max_events.min(events);
+    let mut engine = scenario.protocol.build_engine(all);
+    let recorded = Some((FULL_RECORDING, None));
     simulate(
         &mut engine,
         scenario,
         recorded,
         None,
-        FigureReader::default(),
+        MetricSampler::default(),
     )
     .outcome
 }
 
-/// The *steps* of the books: how long the last delivery takes if every message takes one unit of time. If all delays are
-/// equal the run itself tells. Otherwise it takes another run on such a network, which is made only if somebody asks for
-/// a figure that the `metrics` do not have without it.
-fn steps(scenario: &Scenario, outcome: &Outcome, metrics: &Metrics) -> Option<u32> {
-    if plan::is_uniform(scenario) {
+/// Returns the number of communication steps: the time of the last delivery if every message takes one time unit.
+///
+/// If all latencies are equal, the run itself provides the number. Otherwise it takes a second run with unit latency,
+/// which happens only if the scenario requests a metric that `metrics` cannot provide without it.
+fn communication_steps(
+    scenario: &Scenario,
+    outcome: &SimOutcome,
+    metrics: &Metrics,
+) -> Option<u32> {
+    if plan::has_uniform_latency(scenario) {
         return Some(outcome.counters.depth);
     }
-    let is_missed = |name: &str| scenario.asks_for(name) && metrics.get(name).is_none();
-    if !is_missed("steps") && !is_missed("rounds") {
+    let is_missing = |name: &str| scenario.uses_metric(name) && metrics.get(name).is_none();
+    if !is_missing("steps") && !is_missing("rounds") {
         return None;
     }
-    if outcome.counters.messages > STEPS_MESSAGES_MAX || outcome.ended == Ended::Panicked {
+    if outcome.counters.messages > STEPS_MESSAGES_MAX || outcome.stop_reason == StopReason::Panicked
+    {
         return None;
     }
-    let unit = again(scenario, None, Latency::Unit);
-    (unit.ended != Ended::Panicked).then_some(unit.counters.depth)
+    let unit = rerun(scenario, None, LatencyMode::Unit);
+    (unit.stop_reason != StopReason::Panicked).then_some(unit.counters.depth)
 }
 
-/// Runs once more, and nobody looks at it while it goes on.
-fn again(scenario: &Scenario, recorded: Option<Recorded<'_>>, latency: Latency) -> Outcome {
-    let mut engine = engine(scenario, latency);
+/// Repeats the run without taking metric snapshots.
+fn rerun(
+    scenario: &Scenario,
+    recorded: Option<RecordingTarget<'_>>,
+    latency: LatencyMode,
+) -> SimOutcome {
+    let mut engine = build_engine(scenario, latency);
     simulate(
         &mut engine,
         scenario,
         recorded,
         None,
-        FigureReader::default(),
+        MetricSampler::default(),
     )
     .outcome
 }
 
-/// Runs again and looks for the first different event.
-fn twice(scenario: &Scenario, level: Option<Recording>, first: &Outcome) -> Option<Difference> {
+/// Repeats the run and returns the first divergence, if any.
+fn find_divergence(
+    scenario: &Scenario,
+    level: Option<RecordingOptions>,
+    first: &SimOutcome,
+) -> Option<RunDivergence> {
     let recorded = level.map(|level| (level, None));
-    let second = again(scenario, recorded, Latency::AsWritten);
+    let second = rerun(scenario, recorded, LatencyMode::Configured);
     let is_same = (second.fingerprint, second.events) == (first.fingerprint, first.events);
-    (!is_same).then(|| difference(first, &second, true))
+    (!is_same).then(|| describe_divergence(first, &second, true))
 }
 
-/// Describes two different runs. Their traces are compared only if they were `recorded_alike`.
-fn difference(first: &Outcome, second: &Outcome, recorded_alike: bool) -> Difference {
+/// Describes the divergence of two runs. Compares their traces only if both were recorded with the same options.
+fn describe_divergence(
+    first: &SimOutcome,
+    second: &SimOutcome,
+    same_options: bool,
+) -> RunDivergence {
     let fingerprints = [first.fingerprint, second.fingerprint];
-    let (Some(a), Some(b), true) = (&first.trace, &second.trace, recorded_alike) else {
-        return Difference {
+    let (Some(a), Some(b), true) = (&first.trace, &second.trace, same_options) else {
+        return RunDivergence {
             lines: [None, None],
             fingerprints,
         };
     };
-    let line = |trace: &Trace, record: Option<&Record>| {
+    let line = |trace: &Trace, record: Option<&TraceEvent>| {
         record.map(|record| text::line(trace, record).to_string())
     };
-    let same = |(x, y): &(&Record, &Record)| x == y && line(a, Some(x)) == line(b, Some(y));
-    let place = a.records.iter().zip(&b.records).take_while(same).count();
-    Difference {
-        lines: [line(a, a.records.get(place)), line(b, b.records.get(place))],
+    let same = |(x, y): &(&TraceEvent, &TraceEvent)| x == y && line(a, Some(x)) == line(b, Some(y));
+    let index = a.records.iter().zip(&b.records).take_while(same).count();
+    RunDivergence {
+        lines: [line(a, a.records.get(index)), line(b, b.records.get(index))],
         fingerprints,
     }
 }
 
-/// Virtual time as a person says it, in milliseconds: `3.871ms`.
+/// Formats an instant of virtual time: `5.795ms` below one second, and `44.127s` from one second on.
 #[must_use]
-pub fn ms(at: SimTime) -> String {
-    format!("{at}ms")
+pub fn format_instant(at: SimTime) -> String {
+    match at.as_nanos() / 1_000_000 {
+        0..1_000 => format!("{at}ms"),
+        millis => format!("{}.{:03}s", millis / 1_000, millis % 1_000),
+    }
 }

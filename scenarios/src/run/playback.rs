@@ -1,126 +1,134 @@
-//! A run to play back: all its events, and for each what it changed in the state of its process and in how the promises stand.
+//! Playback data for the trace viewer: all events of a run, and their effect on node states and assertion statuses.
 //!
-//! A run is the same however often it is done. So none of this has to be recorded: whoever wants to see it runs the scenario again,
-//! and stops after every event.
+//! Runs are deterministic, so none of this data has to be recorded in the original run. Instead, the scenario is run
+//! again and inspected after every event.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property;
-use sim_core::sim::Verdict;
+use sim_core::sim::PropertyVerdict;
 use sim_core::trace::Trace;
 
-use super::cluster::{Latency, cluster, judged, keys_of_seed};
-use super::{EVERYTHING, Status, again};
+use super::cluster::{LatencyMode, build_cluster, keys_from_seed, property_assertions};
+use super::{AssertionStatus, FULL_RECORDING, rerun};
 use crate::format::Scenario;
 
-/// Of longer runs there are only the events: states would take too much room.
+/// Maximum number of events for which states are captured. For longer runs, the playback contains only the events.
 const EVENTS_MAX: u64 = 20_000;
-/// After each event all promises are asked, and most of them know something of each node: no more of that than this.
-const ASKED_MAX: u64 = 20_000_000;
-/// So much text of states is enough for any page.
-const TEXT_MAX: usize = 32 << 20;
+/// Maximum product of events and nodes. Every property is evaluated after each event, and most keep state for each
+/// node.
+const NODE_CHECKS_MAX: u64 = 20_000_000;
+/// Maximum total size of the captured states, in bytes.
+const STATE_BYTES_MAX: usize = 32 << 20;
 
-/// What a playback shows.
+/// The events, assertion statuses and node states of a run.
 #[derive(Clone, Debug)]
 pub struct Playback {
-    /// All events.
+    /// The full trace.
     pub trace: Trace,
-    /// 64 bits over them, to compare with another run.
+    /// A 64-bit hash of all events, for comparison with another run.
     pub fingerprint: u64,
-    /// How the promises stand, in the order of the events; nothing for a long run.
-    pub lights: Vec<StatusChange>,
-    /// The states of processes, in the order of the events; nothing for a long run.
-    pub states: Vec<Change>,
+    /// The changes of assertion statuses, in event order. Empty for long runs.
+    pub statuses: Vec<StatusChange>,
+    /// The changes of node states, in event order. Empty for long runs.
+    pub states: Vec<StateChange>,
 }
 
-/// From an event on, an expectation stands like this.
+/// A change in the status of an assertion.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StatusChange {
-    /// The event; 0 for the beginning.
+    /// The number of the event that changed the status, or 0 for the initial status.
     pub event: u64,
-    /// The sentence as it is written.
-    pub sentence: String,
-    /// Pending is what is owed.
-    pub status: Status,
+    /// The source text of the assertion.
+    pub assertion: String,
+    /// The new status. `Pending` means that the property has an open obligation.
+    pub status: AssertionStatus,
 }
 
-/// From an event on, the state of a process is this.
+/// A change in the state of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Change {
-    /// The event; 0 for the beginning.
+pub struct StateChange {
+    /// The number of the event that changed the state, or 0 for the initial state.
     pub event: u64,
-    /// The process.
+    /// The node whose state changed.
     pub node: NodeId,
-    /// What its program and its disk hold.
+    /// The new protocol state and disk contents, as text.
     pub text: String,
 }
 
-/// Runs a scenario again, to look at it closely. `None` if it has too many events to be kept in memory.
+/// Reruns a scenario and captures its playback data. Returns `None` if the trace does not fit in memory.
 #[must_use]
 pub fn playback(scenario: &Scenario) -> Option<Playback> {
-    let recorded = Some((EVERYTHING, None));
-    let outcome = again(scenario, recorded, Latency::AsWritten);
+    let recorded = Some((FULL_RECORDING, None));
+    let outcome = rerun(scenario, recorded, LatencyMode::Configured);
     let trace = outcome.trace.filter(|trace| trace.left_out == 0)?;
     let mut playback = Playback {
         trace,
         fingerprint: outcome.fingerprint,
-        lights: Vec::new(),
+        statuses: Vec::new(),
         states: Vec::new(),
     };
-    let asked = outcome.events.saturating_mul(scenario.nodes.into());
-    if outcome.events <= EVENTS_MAX && asked <= ASKED_MAX {
-        playback.look(scenario);
+    let node_checks = outcome.events.saturating_mul(scenario.nodes.into());
+    if outcome.events <= EVENTS_MAX && node_checks <= NODE_CHECKS_MAX {
+        playback.capture_changes(scenario);
     }
     Some(playback)
 }
 
 impl Playback {
-    /// Lets everything happen once more, one event after the other.
-    fn look(&mut self, scenario: &Scenario) {
-        let cluster = cluster(scenario, Latency::AsWritten, keys_of_seed(scenario.seed));
-        let mut engine = scenario.protocol.stage(cluster);
-        let places = judged(scenario).map(|(place, ..)| place);
-        let sentences: Vec<&String> = places.map(|place| &scenario.expect[place].text).collect();
-        let mut standing = vec![None; sentences.len()];
-        let mut known: BTreeMap<NodeId, String> = BTreeMap::new();
-        let (mut event, mut done, mut room) = (0, 0, TEXT_MAX);
+    /// Reruns the scenario one event at a time and captures the changes of states and statuses.
+    fn capture_changes(&mut self, scenario: &Scenario) {
+        let cluster = build_cluster(
+            scenario,
+            LatencyMode::Configured,
+            keys_from_seed(scenario.seed),
+        );
+        let mut engine = scenario.protocol.build_engine(cluster);
+        let indices = property_assertions(scenario).map(|(index, ..)| index);
+        let assertions: Vec<&String> = indices.map(|index| &scenario.expect[index].text).collect();
+        let mut last_statuses = vec![None; assertions.len()];
+        let mut last_states: BTreeMap<NodeId, String> = BTreeMap::new();
+        let (mut event, mut done, mut bytes_left) = (0, 0, STATE_BYTES_MAX);
         loop {
-            // A protocol that panics does so again; what it had done before is shown.
-            let goes_on = catch_unwind(AssertUnwindSafe(|| engine.run_to(event)));
+            // If the protocol panics, keep the changes captured before the panic.
+            let is_running = catch_unwind(AssertUnwindSafe(|| engine.run_to(event)));
             let now = engine.position().event;
-            for node in self.touched(scenario, done, now) {
-                let text = engine.state_text(node);
-                if known.get(&node) != Some(&text) {
-                    room = room.saturating_sub(text.len());
-                    known.insert(node, text.clone());
-                    self.states.push(Change { event, node, text });
+            for node in self.active_nodes(scenario, done, now) {
+                let text = engine.format_state(node);
+                if last_states.get(&node) != Some(&text) {
+                    bytes_left = bytes_left.saturating_sub(text.len());
+                    last_states.insert(node, text.clone());
+                    self.states.push(StateChange { event, node, text });
                 }
             }
-            for ((verdict, sentence), before) in
-                engine.verdicts().iter().zip(&sentences).zip(&mut standing)
+            for ((verdict, assertion), before) in engine
+                .verdicts()
+                .iter()
+                .zip(&assertions)
+                .zip(&mut last_statuses)
             {
                 let status = status(verdict);
                 if before.replace(status) != Some(status) {
-                    let sentence = (*sentence).clone();
-                    self.lights.push(StatusChange {
+                    let assertion = (*assertion).clone();
+                    self.statuses.push(StatusChange {
                         event,
-                        sentence,
+                        assertion,
                         status,
                     });
                 }
             }
-            if !matches!(goes_on, Ok(true)) || room == 0 {
+            if !matches!(is_running, Ok(true)) || bytes_left == 0 {
                 return;
             }
-            // An event happens whole: what it brings about at once has happened, too.
+            // A step is atomic: the engine has also executed the immediate effects of the event.
             (event, done) = (now + 1, now);
         }
     }
 
-    /// The processes at which something has happened after the event `done`, until `now`; all, at the beginning.
-    fn touched(&self, scenario: &Scenario, done: u64, now: u64) -> BTreeSet<NodeId> {
+    /// Returns the nodes that have an event after `done`, up to and including `now`. Returns all nodes if `done` is 0.
+    fn active_nodes(&self, scenario: &Scenario, done: u64, now: u64) -> BTreeSet<NodeId> {
         if done == 0 {
             return (0..scenario.nodes).map(NodeId).collect();
         }
@@ -135,12 +143,19 @@ impl Playback {
     }
 }
 
-/// How a promise stands. What is owed may still be done: after a repair its time begins anew.
-fn status(verdict: &Verdict) -> Status {
-    match verdict.finding {
-        property::Finding::Held(_) => Status::Held,
-        property::Finding::Violated(_) if verdict.broken.is_some() => Status::Violated,
-        property::Finding::Violated(_) | property::Finding::Pending(_) => Status::Pending,
-        property::Finding::NotExercised | property::Finding::Measured(_) => Status::NotExercised,
+/// Returns the current status of a property. An overdue obligation is still pending, because its deadline restarts when
+/// a fault ends.
+fn status(verdict: &PropertyVerdict) -> AssertionStatus {
+    match verdict.result {
+        property::CheckResult::Held(_) => AssertionStatus::Held,
+        property::CheckResult::Violated(_) if verdict.violated_at.is_some() => {
+            AssertionStatus::Violated
+        }
+        property::CheckResult::Violated(_) | property::CheckResult::Pending(_) => {
+            AssertionStatus::Pending
+        }
+        property::CheckResult::NotExercised | property::CheckResult::Measured(_) => {
+            AssertionStatus::NotExercised
+        }
     }
 }

@@ -1,36 +1,38 @@
-//! Independent replications: one scenario, run with one seed after another.
+//! Independent replications: runs of one scenario with different seeds.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use abstractions::byzantine::Behaviour;
+use abstractions::byzantine::ByzantineBehavior;
 use abstractions::link::Keyring;
 use sim_core::kernel::id::NodeId;
 use sim_core::sim::AnyEngine;
 
-use super::cluster::{Latency, cluster};
-use super::{Options, Run, plan, run_on};
+use super::cluster::{LatencyMode, build_cluster};
+use super::{Run, RunOptions, plan, run_on};
 use crate::format::Scenario;
 
-/// Runs a scenario with many seeds on one engine. Each run is the same as one on a new engine; its failures come without reasons.
+/// A runner that reuses one engine for many seeds of a scenario.
+///
+/// Each run is identical to a run on a new engine. Violations are not explained.
 pub struct Replications {
     scenario: Scenario,
-    /// The seed of which the engine makes the keys of its processes.
+    /// The seed from which the engine derives the keys of its nodes.
     seed: Rc<Cell<u64>>,
     last: Option<(Roles, Box<AnyEngine<'static>>)>,
 }
 
-/// What a seed may decide, and an engine keeps when it restarts.
+/// The node roles that can depend on the seed but that an engine keeps when it restarts.
 #[derive(PartialEq)]
 struct Roles {
-    traitors: BTreeMap<NodeId, Vec<Behaviour>>,
-    /// Whom each job of the workload asks.
-    asked: Vec<Vec<NodeId>>,
+    byzantine: BTreeMap<NodeId, Vec<ByzantineBehavior>>,
+    /// The nodes that receive the requests of each workload job.
+    job_nodes: Vec<Vec<NodeId>>,
 }
 
 impl Replications {
-    /// Begins with the seed of the scenario.
+    /// Creates a runner that starts with the scenario's seed.
     #[must_use]
     pub fn of(scenario: Scenario) -> Replications {
         Replications {
@@ -40,58 +42,59 @@ impl Replications {
         }
     }
 
-    /// The scenario, with its present seed.
+    /// Returns the scenario with its current seed.
     #[must_use]
     pub const fn scenario(&self) -> &Scenario {
         &self.scenario
     }
 
-    /// Goes on with another seed. `None` if the graph is drawn: then the file has to be read again.
+    /// Switches to another seed. Returns `None` if the topology is random, in which case the scenario must be parsed
+    /// again.
     #[must_use]
     pub fn with_seed(mut self, seed: u64) -> Option<Replications> {
         self.scenario.reseed(seed).then_some(self)
     }
 
-    /// Runs the scenario with its present seed, and judges it.
+    /// Runs the scenario with its current seed and evaluates its assertions.
     pub fn run(&mut self) -> Run {
-        let (roles, mut engine) = self.restarted().unwrap_or_else(|| self.built());
-        let options = Options {
-            without_reasons: true,
-            ..Options::default()
+        let (roles, mut engine) = self.reuse_engine().unwrap_or_else(|| self.build_engine());
+        let options = RunOptions {
+            skip_explanations: true,
+            ..RunOptions::default()
         };
         let run = run_on(&mut *engine, &self.scenario, options, None);
-        // A panic leaves the engine in the middle of a step.
+        // A panic leaves the engine in the middle of a step, so it cannot be reused.
         self.last = run.panicked.is_none().then_some((roles, engine));
         run
     }
 
-    /// The last engine at the beginning of this run, if the nodes have the same roles in it.
-    fn restarted(&mut self) -> Option<(Roles, Box<AnyEngine<'static>>)> {
+    /// Restarts the previous engine for the current seed. Returns `None` if there is none or the node roles differ.
+    fn reuse_engine(&mut self) -> Option<(Roles, Box<AnyEngine<'static>>)> {
         let (before, mut engine) = self.last.take()?;
         let scenario = &self.scenario;
         let faults = plan::faults(scenario);
-        let jobs = (0..scenario.workload.len()).map(|place| plan::order(scenario, place));
+        let jobs = (0..scenario.workload.len()).map(|index| plan::scheduled_job(scenario, index));
         let roles = Roles {
-            traitors: faults.behaviours,
-            asked: jobs.map(|it| it.job.nodes).collect(),
+            byzantine: faults.behaviors,
+            job_nodes: jobs.map(|it| it.job.nodes).collect(),
         };
         (roles == before).then(|| {
             self.seed.set(scenario.seed);
-            engine.restart(plan::setup(scenario, faults.list, Latency::AsWritten));
+            engine.reset(plan::setup(scenario, faults.list, LatencyMode::Configured));
             (roles, engine)
         })
     }
 
-    fn built(&self) -> (Roles, Box<AnyEngine<'static>>) {
+    fn build_engine(&self) -> (Roles, Box<AnyEngine<'static>>) {
         self.seed.set(self.scenario.seed);
         let seed = Rc::clone(&self.seed);
-        let keys = Rc::new(move |node| Keyring::of_seed(seed.get(), node));
-        let experiment = cluster(&self.scenario, Latency::AsWritten, keys);
-        let asked = experiment.jobs.iter().map(|it| it.job.nodes.clone());
+        let keys = Rc::new(move |node| Keyring::from_seed(seed.get(), node));
+        let experiment = build_cluster(&self.scenario, LatencyMode::Configured, keys);
+        let job_nodes = experiment.jobs.iter().map(|it| it.job.nodes.clone());
         let roles = Roles {
-            traitors: experiment.behaviours.clone(),
-            asked: asked.collect(),
+            byzantine: experiment.behaviours.clone(),
+            job_nodes: job_nodes.collect(),
         };
-        (roles, self.scenario.protocol.stage(experiment))
+        (roles, self.scenario.protocol.build_engine(experiment))
     }
 }

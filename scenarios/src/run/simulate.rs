@@ -4,12 +4,14 @@ use std::any::Any;
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, PanicHookInfo, catch_unwind};
 
-use sim_core::kernel::property::{Finding, Moment};
-use sim_core::sim::{AnyEngine, CurrentActivity, Outcome};
+use sim_core::kernel::property::{CheckResult, Moment};
+use sim_core::sim::{AnyEngine, CurrentActivity, SimOutcome};
 
 use super::Reason;
-use super::cluster::{Latency, Recorded, cluster, keys_of_seed, record};
-use super::over_time::FigureReader;
+use super::cluster::{
+    LatencyMode, RecordingTarget, build_cluster, enable_recording, keys_from_seed,
+};
+use super::time_series::MetricSampler;
 use crate::format::Scenario;
 
 thread_local! {
@@ -22,17 +24,17 @@ pub fn record_panic_location(panic: &PanicHookInfo<'_>) {
     PANIC_LOCATION.set(location.map(|at| format!("{}:{}", at.file(), at.line())));
 }
 
-/// A protocol panicked: it broke an invariant of its own.
+/// A panic in protocol code, which usually means that an internal invariant was violated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Panicked {
-    /// The last event before.
+    /// The last event before the panic.
     pub at: Moment,
-    /// What it said.
+    /// The panic message.
     pub message: String,
     /// The source location as `file:line`, if the panic hook calls [`record_panic_location`].
     pub location: Option<String>,
     /// The events that led to the panic, in causal order.
-    pub why: Vec<Reason>,
+    pub explanation: Vec<Reason>,
 }
 
 impl Panicked {
@@ -43,16 +45,18 @@ impl Panicked {
             at,
             message,
             location: None,
-            why: Vec::new(),
+            explanation: Vec::new(),
         }
     }
 
-    /// What `catch_unwind` caught, when the run had come so far.
+    /// Converts a payload that `catch_unwind` caught at the moment `at`.
     #[must_use]
-    pub fn caught(cause: &(dyn Any + Send), at: Moment) -> Panicked {
-        let text = cause.downcast_ref::<&str>().map(|text| (*text).to_owned());
+    pub fn from_payload(payload: &(dyn Any + Send), at: Moment) -> Panicked {
+        let text = payload
+            .downcast_ref::<&str>()
+            .map(|text| (*text).to_owned());
         let message = text
-            .or_else(|| cause.downcast_ref::<String>().cloned())
+            .or_else(|| payload.downcast_ref::<String>().cloned())
             .unwrap_or_default();
         Panicked {
             location: PANIC_LOCATION.take(),
@@ -61,77 +65,81 @@ impl Panicked {
     }
 }
 
-/// What came of a simulation, and what the protocol said if it panicked.
-pub(super) struct Simulated {
-    pub(super) outcome: Outcome,
-    /// What was read while it went on.
-    pub(super) reader: FigureReader,
+/// The outcome of a simulation, and the panic if the protocol panicked.
+pub(super) struct SimulationResult {
+    pub(super) outcome: SimOutcome,
+    /// The sampler with the metric snapshots taken during the run.
+    pub(super) sampler: MetricSampler,
     pub(super) panicked: Option<Panicked>,
 }
 
-/// A new engine, at the beginning of a run of the scenario.
-pub(super) fn engine<'s>(scenario: &Scenario, latency: Latency) -> Box<AnyEngine<'s>> {
-    let cluster = cluster(scenario, latency, keys_of_seed(scenario.seed));
-    scenario.protocol.stage(cluster)
+/// Builds a new engine for the scenario.
+pub(super) fn build_engine<'s>(scenario: &Scenario, latency: LatencyMode) -> Box<AnyEngine<'s>> {
+    let cluster = build_cluster(scenario, latency, keys_from_seed(scenario.seed));
+    scenario.protocol.build_engine(cluster)
 }
 
-/// Runs the scenario. The properties of its expectations are watched in their order; see [`super::cluster::judged`].
-/// `activity` shows what it is doing, and `reader` reads its figures.
+/// Runs the scenario on the engine, publishing progress to `activity` and taking metric snapshots with the sampler.
+///
+/// The verdicts in the outcome are in the order of [`super::cluster::property_assertions`].
 pub(super) fn simulate<'s>(
     sim: &mut AnyEngine<'s>,
     scenario: &Scenario,
-    recorded: Option<Recorded<'s>>,
+    recorded: Option<RecordingTarget<'s>>,
     activity: Option<&CurrentActivity>,
-    mut reader: FigureReader,
-) -> Simulated {
+    mut sampler: MetricSampler,
+) -> SimulationResult {
     if let Some(recorded) = recorded {
-        record(sim, scenario, recorded);
+        enable_recording(sim, scenario, recorded);
     }
     if let Some(activity) = activity {
-        sim.show_on(activity.clone());
+        sim.report_activity_to(activity.clone());
     }
-    // A panic of the protocol is a finding about the protocol. The simulator itself is in order: it was waiting
-    // for a handler, and is asked only what had happened before.
+    // A protocol panic is a result of the run. The engine is still consistent: it was waiting for a handler to return,
+    // and afterward it is only queried about earlier events.
     let run = AssertUnwindSafe(|| {
-        reader.follow(sim);
+        sampler.sample_run(sim);
         sim.run()
     });
     match catch_unwind(run) {
-        Ok(outcome) => Simulated {
-            panicked: undeclared(scenario, &outcome),
+        Ok(outcome) => SimulationResult {
+            panicked: check_declarations(scenario, &outcome),
             outcome,
-            reader,
+            sampler,
         },
-        Err(cause) => {
-            let panicked = Panicked::caught(cause.as_ref(), sim.position());
-            Simulated {
-                outcome: sim.panicked(),
+        Err(payload) => {
+            let panicked = Panicked::from_payload(payload.as_ref(), sim.position());
+            SimulationResult {
+                outcome: sim.outcome_after_panic(),
                 panicked: Some(panicked),
-                reader,
+                sampler,
             }
         }
     }
 }
 
-/// In debug builds a protocol must have declared every mark that it leaves, and an observer every metric: who reads a scenario has
-/// to know them.
-fn undeclared(scenario: &Scenario, outcome: &Outcome) -> Option<Panicked> {
+/// Reports an undeclared mark or metric as a panic, in debug builds only.
+///
+/// Protocols must declare their marks and observers their metrics, because the scenario parser validates names against
+/// these lists.
+fn check_declarations(scenario: &Scenario, outcome: &SimOutcome) -> Option<Panicked> {
     if !cfg!(debug_assertions) {
         return None;
     }
     let marks = scenario.protocol.marks();
-    let mut left = outcome.marks.iter();
-    if let Some((name, mark)) = left.find(|(name, _)| !marks.contains(name)) {
-        let message =
-            format!("it left the mark `{name}`, which is not among the MARKS of its recipe");
+    let mut recorded = outcome.marks.iter();
+    if let Some((name, mark)) = recorded.find(|(name, _)| !marks.contains(name)) {
+        let message = format!(
+            "the protocol recorded the mark `{name}`, which is not declared in the `MARKS` of its `ProtocolSpec`"
+        );
         return Some(Panicked::new(mark.first, message));
     }
     let metrics = scenario.protocol.metrics();
     let measured = outcome
         .verdicts
         .iter()
-        .filter_map(|verdict| match &verdict.finding {
-            Finding::Measured(measures) => Some(measures),
+        .filter_map(|verdict| match &verdict.result {
+            CheckResult::Measured(measures) => Some(measures),
             _ => None,
         });
     let name = measured
@@ -142,6 +150,6 @@ fn undeclared(scenario: &Scenario, outcome: &Outcome) -> Option<Panicked> {
         at: outcome.at,
         event: outcome.events,
     };
-    let message = format!("`{name}` was measured, which is not among the metrics of its observer");
+    let message = format!("the metric `{name}` was measured, but its observer does not declare it");
     Some(Panicked::new(at, message))
 }

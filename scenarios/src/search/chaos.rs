@@ -1,64 +1,71 @@
-//! Trouble that is drawn: never more at once than the protocol claims to bear.
+//! Configures random fault injection within the protocol's fault model.
 
 use std::collections::BTreeSet;
 
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
-use super::calm::Calm;
-use crate::format::{ChaosSettings, FaultFamily, Guarantee, Layer, Links, Resilience, Scenario};
-use crate::reader::resolved::Ron;
-use crate::run::{Options, Run, run_into};
+use super::baseline::Baseline;
+use crate::format::{
+    AssumedGuarantee, ChaosSettings, FaultFamily, FaultTolerance, LinkLayerSpec, LinkSpec, Scenario,
+};
+use crate::reader::resolved::RonValue;
+use crate::run::{Run, RunOptions, run_into};
 
-/// What trouble can be drawn for a scenario.
+/// A generator of random faults for one scenario.
 #[derive(Clone, Debug)]
 pub struct Chaos {
-    /// The options that this was prepared with.
+    /// The options that the generator was created with.
     pub(super) settings: ChaosSettings,
     /// Whether protocol settings and workload operations are sampled too.
     pub(super) varies_settings: bool,
     pub(super) families: Vec<FaultFamily>,
-    left_out: Vec<(FaultFamily, &'static str)>,
+    skipped_families: Vec<(FaultFamily, &'static str)>,
     pub(super) nodes: u32,
-    /// So many may be faulty.
-    pub(super) bears: u32,
-    /// Somebody has said how many, whatever the protocol claims to bear: these may also lose their disks, and be cut off for good.
-    pub(super) is_beyond: bool,
-    /// More fail by the scenario's own faults than the protocol bears: then all runs are judged.
-    is_too_much: bool,
-    /// The first and the last of those that may be.
-    pub(super) among: (u32, u32),
-    /// All faults but crashes are over by then; until then the run without trouble had something to do.
-    pub(super) horizon: Span,
-    /// The same in some runs: who waits in vain begins again when its timer runs out, and trouble may last until then.
-    pub(super) longer: Span,
-    /// When the run ends, if it needs more time for all that is due after the last trouble.
-    end: Option<Span>,
-    /// After so many events a run has gone wild, and says nothing more: many times those of the run without trouble.
-    events: u64,
-    /// Once all is calm no message takes longer.
-    pub(super) bound: Span,
-    /// The scenario has `network.between`.
-    pub(super) links_differ: bool,
-    /// The protocol writes to its disk.
+    /// Maximum number of faulty nodes.
+    pub(super) max_faulty: u32,
+    /// Whether the user overrode the protocol's fault tolerance. If so, faulty nodes may also lose their disks or be
+    /// isolated permanently.
+    pub(super) overrides_tolerance: bool,
+    /// Whether the scenario's own faults already exceed the protocol's fault tolerance. If so, no run is discarded for
+    /// exceeding it.
+    baseline_exceeds_tolerance: bool,
+    /// The inclusive range of nodes that may be faulty.
+    pub(super) faulty_range: (u32, u32),
+    /// The time by which all faults except crashes end. It equals the duration of the baseline run, but is at least 1
+    /// ms.
+    pub(super) horizon: SimDuration,
+    /// A longer horizon that some runs use, so that faults can last until long timers fire and trigger retries.
+    pub(super) extended_horizon: SimDuration,
+    /// A later stop time, if the scenario's own leaves too little time to recover after the last fault.
+    extended_stop: Option<SimDuration>,
+    /// The event limit that stops runaway executions. It is a large multiple of the number of events in the baseline
+    /// run.
+    event_limit: u64,
+    /// The upper bound on message latency after the global stabilization time.
+    pub(super) latency_bound: SimDuration,
+    /// Whether the scenario sets `network.between`.
+    pub(super) has_link_overrides: bool,
+    /// Whether the protocol writes to disk.
     pub(super) writes: bool,
-    /// A message can arrive twice: the network is not taken to be perfect.
-    pub(super) may_double: bool,
-    /// What faults can wait for.
+    /// Whether messages may be duplicated. This is false for assumed links.
+    pub(super) may_duplicate: bool,
+    /// The message kinds that can trigger a fault. The marks in `marks` can also trigger faults.
     pub(super) kinds: Vec<&'static str>,
     pub(super) marks: Vec<&'static str>,
-    /// Kinds of messages that are there without trouble.
-    pub(super) usual: Vec<&'static str>,
-    /// How long its timers run.
-    pub(super) timers: Vec<Span>,
-    /// What its messages are called on the network.
+    /// The message kinds that were sent in the baseline run.
+    pub(super) baseline_kinds: Vec<&'static str>,
+    /// The timer durations of the baseline run.
+    pub(super) timers: Vec<SimDuration>,
+    /// The message kinds of the baseline run, as they appear in `network.late`.
     pub(super) messages: Vec<String>,
-    /// What is asked for: texts that a traitor can change.
-    pub(super) texts: Vec<String>,
+    /// The string arguments of the workload, which a Byzantine node can replace.
+    pub(super) payloads: Vec<String>,
 }
 
 impl Chaos {
-    /// Trouble of these families, as far as it is trouble that a protocol under this scenario's links has to bear. With `faulty` so many
-    /// nodes may fail, whatever the protocol claims to bear.
+    /// Creates a generator for those of `families` that the protocol must tolerate with this scenario's links.
+    ///
+    /// `faulty` overrides the number of faulty nodes that the protocol tolerates.
     #[must_use]
     pub fn of(scenario: &Scenario, families: &[FaultFamily], faulty: Option<u32>) -> Chaos {
         let settings = ChaosSettings {
@@ -73,48 +80,51 @@ impl Chaos {
     #[must_use]
     pub fn new(scenario: &Scenario, settings: &ChaosSettings) -> Chaos {
         let (families, faulty) = (&settings.families, settings.faulty);
-        let mut seen = Calm::default();
-        let options = Options {
+        let mut profile = Baseline::default();
+        let options = RunOptions {
             record_all: true,
-            without_reasons: true,
-            ..Options::default()
+            skip_explanations: true,
+            ..RunOptions::default()
         };
-        let calm = run_into(scenario, options, &mut seen);
-        let counters = &calm.metrics.counters;
+        let baseline = run_into(scenario, options, &mut profile);
+        let counters = &baseline.metrics.counters;
         let is_authenticated = matches!(
             scenario.links,
-            Links::Assumed(Guarantee::Authenticated) | Links::Built(Layer::Authenticated(_))
+            LinkSpec::Assumed(AssumedGuarantee::Authenticated)
+                | LinkSpec::Built(LinkLayerSpec::Authenticated(_))
         );
-        // What stands on a weaker link than it needs is not promised anything.
-        let may_lose = !matches!(scenario.links, Links::Weaker(_));
-        let bound = scenario.protocol.bears(scenario.nodes);
-        let claimed = bound.map_or(scenario.nodes.saturating_sub(1), |bound| bound.faulty);
-        let bears = faulty.map_or(claimed, |faulty| faulty.min(scenario.nodes));
-        let bound = bound.filter(|_| faulty.is_none());
-        let is_alone = scenario.nodes < 2;
-        // Who asks for more than the protocol claims gets it.
-        let is_beyond = faulty.is_some();
+        // A protocol guarantees nothing under message loss if its links are weaker than it requires.
+        let may_lose = !matches!(scenario.links, LinkSpec::Weaker(_));
+        let tolerance = scenario.protocol.fault_tolerance(scenario.nodes);
+        let claimed = tolerance.map_or(scenario.nodes.saturating_sub(1), |tolerance| {
+            tolerance.max_faulty
+        });
+        let max_faulty = faulty.map_or(claimed, |faulty| faulty.min(scenario.nodes));
+        let tolerance = tolerance.filter(|_| faulty.is_none());
+        let is_single_node = scenario.nodes < 2;
+        // An explicit `faulty` enables faults outside the protocol's fault model.
+        let overrides_tolerance = faulty.is_some();
         // A protocol that persists state evidently expects restarts, even if it does not declare that.
         let recovers = scenario.protocol.tolerates_restarts() || counters.writes > 0;
-        let why_not = |family: FaultFamily| match family {
+        let skip_reason = |family: FaultFamily| match family {
             FaultFamily::Crashes | FaultFamily::Traitors if faulty == Some(0) => {
                 Some("`faulty` is 0")
             }
-            FaultFamily::Crashes | FaultFamily::Traitors if bears == 0 => {
-                Some("the protocol does not claim to bear that (`--faulty 1` tries it)")
-            }
+            FaultFamily::Crashes | FaultFamily::Traitors if max_faulty == 0 => Some(
+                "the protocol does not tolerate faulty nodes (`--faulty 1` injects them anyway)",
+            ),
             FaultFamily::Partitions
             | FaultFamily::Losses
             | FaultFamily::Delays
             | FaultFamily::Latecomers
-                if is_alone =>
+                if is_single_node =>
             {
-                Some("there is one node only")
+                Some("the scenario has only one node")
             }
             FaultFamily::Disks if counters.writes == 0 => {
-                Some("the protocol writes nothing to its disk")
+                Some("the protocol does not write to disk")
             }
-            _ if is_beyond => None,
+            _ if overrides_tolerance => None,
             _ if !settings.is_explicit && scenario.protocol.excludes(family).is_some() => {
                 scenario.protocol.excludes(family)
             }
@@ -122,58 +132,59 @@ impl Chaos {
                 "the protocol does not declare the crash-recovery model (`--chaos restarts` injects them anyway)",
             ),
             FaultFamily::Losses | FaultFamily::Partitions if !may_lose => {
-                Some("the links are weaker than the protocol needs")
+                Some("the links are weaker than the protocol requires")
             }
             FaultFamily::Traitors if !is_authenticated => Some("the links are not authenticated"),
-            FaultFamily::Traitors if bound.is_none() => {
-                Some("the protocol promises nothing against them")
+            FaultFamily::Traitors if tolerance.is_none() => {
+                Some("the protocol does not declare Byzantine fault tolerance")
             }
             _ => None,
         };
-        let (mut drawn, mut left_out) = (Vec::new(), Vec::new());
+        let (mut enabled, mut skipped_families) = (Vec::new(), Vec::new());
         for family in families {
-            match why_not(*family) {
-                None => drawn.push(*family),
-                Some(reason) => left_out.push((*family, reason)),
+            match skip_reason(*family) {
+                None => enabled.push(*family),
+                Some(reason) => skipped_families.push((*family, reason)),
             }
         }
-        let (timers, messages) = seen.seen();
-        let horizon = Span::from_nanos(calm.metrics.virtual_time_ns.max(1_000_000));
-        let patience = timers.iter().max().copied().unwrap_or_default();
-        let patience = patience.min(scenario.stop.at).saturating_mul(2);
-        let longer = match patience > horizon {
-            true => horizon.saturating_add(patience),
+        let (timers, messages) = profile.into_timers_and_messages();
+        let horizon = SimDuration::from_nanos(baseline.metrics.virtual_time_ns.max(1_000_000));
+        let timeout_margin = timers.iter().max().copied().unwrap_or_default();
+        let timeout_margin = timeout_margin.min(scenario.stop.at).saturating_mul(2);
+        let extended_horizon = match timeout_margin > horizon {
+            true => horizon.saturating_add(timeout_margin),
             false => horizon,
         };
         let longest = scenario.network.latency.sampler();
-        let longest = longest.map_or(Span::ZERO, |law| law.longest());
-        let mut marks: Vec<&'static str> = calm.marks.keys().copied().collect();
+        let longest = longest.map_or(SimDuration::ZERO, |distribution| distribution.upper_bound());
+        let mut marks: Vec<&'static str> = baseline.marks.keys().copied().collect();
         marks.sort();
         Chaos {
             settings: settings.clone(),
             varies_settings: false,
-            families: drawn,
-            left_out,
+            families: enabled,
+            skipped_families,
             nodes: scenario.nodes,
-            bears,
-            is_beyond,
-            is_too_much: calm.too_many_faulty.is_some(),
-            among: bound.map_or(Resilience::ANYBODY, |bound| bound.among),
+            max_faulty,
+            overrides_tolerance,
+            baseline_exceeds_tolerance: baseline.too_many_faulty.is_some(),
+            faulty_range: tolerance.map_or(FaultTolerance::ANY_NODE, |tolerance| tolerance.among),
             horizon,
-            longer,
-            end: (scenario.stop.at < longer.saturating_mul(2))
-                .then(|| scenario.stop.at.saturating_add(longer)),
-            events: (calm.metrics.events.saturating_mul(30) + 10_000).min(scenario.stop.events),
-            bound: longest.clamp(Span::from_micros(1), horizon),
-            links_differ: !scenario.network.between.is_empty(),
+            extended_horizon,
+            extended_stop: (scenario.stop.at < extended_horizon.saturating_mul(2))
+                .then(|| scenario.stop.at.saturating_add(extended_horizon)),
+            event_limit: (baseline.metrics.events.saturating_mul(30) + 10_000)
+                .min(scenario.stop.events),
+            latency_bound: longest.clamp(SimDuration::from_micros(1), horizon),
+            has_link_overrides: !scenario.network.between.is_empty(),
             writes: counters.writes > 0,
-            may_double: !scenario.links.is_assumed(),
-            kinds: scenario.protocol.kinds().unwrap_or_default(),
-            usual: counters.kinds.iter().map(|(kind, _)| kind).collect(),
+            may_duplicate: !scenario.links.is_assumed(),
+            kinds: scenario.protocol.message_kinds().unwrap_or_default(),
+            baseline_kinds: counters.kinds.iter().map(|(kind, _)| kind).collect(),
             marks,
             timers,
             messages,
-            texts: texts(scenario),
+            payloads: workload_payloads(scenario),
         }
     }
 
@@ -184,50 +195,52 @@ impl Chaos {
         self
     }
 
-    /// The families that were asked for and make no sense here, each with the reason.
+    /// Returns the requested fault families that do not apply to this scenario, each with the reason.
     #[must_use]
-    pub fn left_out(&self) -> &[(FaultFamily, &'static str)] {
-        &self.left_out
+    pub fn skipped_families(&self) -> &[(FaultFamily, &'static str)] {
+        &self.skipped_families
     }
 
-    /// Is there no trouble to draw?
+    /// Returns whether no fault family applies.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.families.is_empty()
     }
 
-    /// Does a run say something about the protocol? Not if more have failed than it bears: those of the scenario, and those that were
-    /// drawn.
-    pub(super) fn is_bearable(&self, run: &Run) -> bool {
-        self.is_beyond || self.is_too_much || run.too_many_faulty.is_none()
+    /// Returns whether the run counts as a test of the protocol.
+    ///
+    /// A run does not count if the scenario's faults and the injected faults together exceed the protocol's fault
+    /// tolerance.
+    pub(super) fn is_within_fault_model(&self, run: &Run) -> bool {
+        self.overrides_tolerance || self.baseline_exceeds_tolerance || run.too_many_faulty.is_none()
     }
 
-    /// Puts trouble into a scenario, in place of its `Chaos(..)`. It is a function of the number of the run.
-    pub(super) fn put_into(&self, tree: &mut Ron, run: u64) {
-        self.limit(tree);
-        if let Some(Ron::List(faults)) = tree.field("faults") {
-            faults.retain(|fault| !matches!(fault, Ron::Struct(name, _) if name == "Chaos"));
+    /// Replaces the scenario's `Chaos(..)` with random faults, which are a deterministic function of `run`.
+    pub(super) fn inject(&self, tree: &mut RonValue, run: u64) {
+        self.set_limits(tree);
+        if let Some(RonValue::List(faults)) = tree.field("faults") {
+            faults.retain(|fault| !matches!(fault, RonValue::Struct(name, _) if name == "Chaos"));
         }
-        self.draw(run).put_into(tree);
+        self.generate(run).apply(tree);
     }
 
-    /// A run with trouble ends sooner if it goes wild, and later if it needs more time.
-    fn limit(&self, tree: &mut Ron) {
+    /// Sets the event limit for runaway executions, and extends the stop time if necessary.
+    fn set_limits(&self, tree: &mut RonValue) {
         if let Some(stop) = tree.field("stop") {
-            stop.set("events", Ron::Leaf(self.events.to_string()));
-            if let Some(end) = self.end {
-                stop.set("at", Ron::text(&end.to_string()));
+            stop.set("events", RonValue::Leaf(self.event_limit.to_string()));
+            if let Some(end) = self.extended_stop {
+                stop.set("at", RonValue::text(&end.to_string()));
             }
         }
     }
 }
 
-/// The texts in what the workload asks for, each once.
-fn texts(scenario: &Scenario) -> Vec<String> {
-    let asked = scenario.workload.iter().filter_map(|job| {
-        let (_, asked) = job.text.split_once("do: ")?;
-        Some(asked.split('"').skip(1).step_by(2))
+/// Returns the distinct string arguments of the workload's operations.
+fn workload_payloads(scenario: &Scenario) -> Vec<String> {
+    let arguments = scenario.workload.iter().filter_map(|job| {
+        let (_, arguments) = job.text.split_once("do: ")?;
+        Some(arguments.split('"').skip(1).step_by(2))
     });
-    let all: BTreeSet<&str> = asked.flatten().collect();
+    let all: BTreeSet<&str> = arguments.flatten().collect();
     all.into_iter().map(str::to_owned).collect()
 }

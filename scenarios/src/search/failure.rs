@@ -1,28 +1,28 @@
-//! What a run broke, so that two runs can be said to fail in the same way.
+//! Failure signatures, which determine whether two runs fail in the same way.
 
 use std::collections::BTreeSet;
 
-use crate::run::{Finding, Run, Verdict};
+use crate::run::{AssertionResult, Run, Verdict};
 
-/// Words that tell only how long a list is.
-const OF_LISTS: [&str; 4] = ["and", "or", "other", "more"];
+/// Words that depend only on the length of a list, and are excluded from signatures.
+const LIST_WORDS: [&str; 4] = ["and", "or", "other", "more"];
 
-/// A broken promise, and how it was broken.
+/// A violated property or assertion, with a signature of the violation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Failure {
-    /// The property, the metric, or `panic`.
-    pub promise: String,
-    /// It is a bound on a figure, which a scenario states for itself and no protocol promises.
-    pub is_figure: bool,
-    /// Something did not happen in time.
-    pub(super) is_owed: bool,
-    /// The words in which that was told, without names and numbers, which change from run to run.
-    words: BTreeSet<String>,
+    /// The name of the property, the text of the metric assertion, `panic` or `determinism`.
+    pub property: String,
+    /// Whether the failure violates a metric bound. Such a bound is set by the scenario and is not a protocol
+    /// guarantee.
+    pub is_metric: bool,
+    /// Whether the failure is a liveness violation.
+    pub(super) is_liveness: bool,
+    /// The words of the violation message, excluding names and numbers, which vary between runs.
+    signature: BTreeSet<String>,
 }
 
 impl Failure {
-    /// Every promise that a run has broken without being meant to; what was broken first comes first, as it may be the cause of the
-    /// others.
+    /// Returns the unexpected violations of a run, earliest first, because an earlier violation may cause later ones.
     #[must_use]
     pub fn all(run: &Run) -> Vec<Failure> {
         if run.verdict == Verdict::Nondeterministic {
@@ -32,50 +32,55 @@ impl Failure {
             // One assertion can print many messages, and many `unwrap` calls print the same one.
             let mut failure = Failure::new("panic", &panicked.message);
             if let Some(location) = &panicked.location {
-                failure.words = BTreeSet::from([location.clone()]);
+                failure.signature = BTreeSet::from([location.clone()]);
             }
             return vec![failure];
         }
-        let broken = |finding: &&Finding| finding.is_violation() && !finding.meant_to_break;
-        let told = |finding: &Finding| match &finding.violation {
-            Some(violation) if finding.broken_by().is_some() => {
-                Failure::new(&finding.subject, &violation.what)
+        let violated =
+            |result: &&AssertionResult| result.is_violation() && !result.expects_violation;
+        let describe = |result: &AssertionResult| match &result.violation {
+            Some(violation) if result.violating_event().is_some() => {
+                Failure::new(&result.subject, &violation.message)
             }
-            // What did not happen in time did not happen in one way only.
+            // All liveness violations of one property count as the same failure.
             Some(_) => Failure {
-                is_owed: true,
-                ..Failure::new(&finding.subject, "")
+                is_liveness: true,
+                ..Failure::new(&result.subject, "")
             },
-            None => Failure::named(&finding.sentence, true),
+            None => Failure::named(&result.text, true),
         };
-        let mut broken: Vec<&Finding> = run.findings.iter().filter(broken).collect();
-        broken.sort_by_key(|finding| finding.broken_by().map_or(u64::MAX, |broken| broken.event));
-        broken.into_iter().map(told).collect()
+        let mut violated: Vec<&AssertionResult> = run.assertions.iter().filter(violated).collect();
+        violated.sort_by_key(|result| {
+            result
+                .violating_event()
+                .map_or(u64::MAX, |violated| violated.event)
+        });
+        violated.into_iter().map(describe).collect()
     }
 
-    /// One of which only the promise is known, or the sentence about a figure.
+    /// Creates a failure without a signature from a property name or the text of a metric assertion.
     #[must_use]
-    pub fn named(promise: &str, is_figure: bool) -> Failure {
+    pub fn named(property: &str, is_metric: bool) -> Failure {
         Failure {
-            is_figure,
-            ..Failure::new(promise, "")
+            is_metric,
+            ..Failure::new(property, "")
         }
     }
 
-    fn new(promise: &str, told: &str) -> Failure {
-        // What a protocol or a person calls something is in quotes, or begins with a capital.
-        let plain: Vec<&str> = told.split('"').step_by(2).collect();
+    fn new(property: &str, message: &str) -> Failure {
+        // Drop quoted strings and capitalized words, which are user data and protocol identifiers.
+        let plain: Vec<&str> = message.split('"').step_by(2).collect();
         let plain = plain.join(" ");
         let words = plain
             .split(|c: char| !c.is_alphabetic())
             .filter(|word| !word.starts_with(char::is_uppercase))
             .map(|word| word.trim_end_matches('s'))
-            .filter(|word| !word.is_empty() && !OF_LISTS.contains(word));
+            .filter(|word| !word.is_empty() && !LIST_WORDS.contains(word));
         Failure {
-            promise: promise.to_owned(),
-            is_figure: false,
-            is_owed: false,
-            words: words.map(str::to_owned).collect(),
+            property: property.to_owned(),
+            is_metric: false,
+            is_liveness: false,
+            signature: words.map(str::to_owned).collect(),
         }
     }
 }
@@ -85,17 +90,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn failures_are_the_same_whoever_takes_part() {
-        let told = |text| Failure::new("agreement", text);
-        let one = told("2 of 5 correct nodes did not deliver \"hello\": node 1, node 3");
+    fn signature_ignores_nodes_and_values() {
+        let failure = |text| Failure::new("agreement", text);
+        let one = failure("2 of 5 correct nodes did not deliver \"hello\": node 1, node 3");
         assert_eq!(
             one,
-            told("1 of 3 correct nodes did not deliver \"a b\": node 2")
+            failure("1 of 3 correct nodes did not deliver \"a b\": node 2")
         );
-        assert_ne!(one, told("node 3 delivered \"hello\" twice"));
+        assert_ne!(one, failure("node 3 delivered \"hello\" twice"));
         assert_eq!(
-            told("was answered Absent, but it allows Is(1), Is(2) and others"),
-            told("was answered Is(1), but it allows Is(2)")
+            failure("was answered Absent, but it allows Is(1), Is(2) and others"),
+            failure("was answered Is(1), but it allows Is(2)")
         );
     }
 }

@@ -1,55 +1,54 @@
-//! Search for what breaks a promise, and what is left of a failure that is made small.
+//! Searches for property violations and shrinks them to minimal scenarios.
 //!
 //! ```text
-//!              ┌─ seeds, and trouble that is drawn ─┐
-//! Scenario ──▶ hunt ──▶ each different Failure once ──▶ shrink ──▶ a small scenario that fails in the same way
+//! Scenario ──search (seeds, random faults)──▶ distinct Failures ──shrink──▶ minimized scenario for each Failure
 //! ```
 //!
-//! Both change scenarios as trees of fields (`Ron`): whatever a file can say can be put in, and taken out again. A change that makes
-//! no sense is one that cannot be read.
+//! Both steps edit the scenario's syntax tree (`RonValue`), so they can add or remove anything that a scenario file can
+//! express. The scenario parser rejects invalid edits.
 
-mod calm;
+mod baseline;
 mod chaos;
-mod dice;
-mod draw;
+mod explicit_schedule;
 mod failure;
-mod hunt;
-mod other_run;
+mod generate;
 mod perturbation;
+mod reductions;
+mod remove_node;
 mod requests;
-mod runs;
+mod reseed;
+mod rng;
+mod runner;
 mod schedule;
+mod seeds;
 mod settings;
 mod shrink;
-mod simpler;
 mod storm;
-mod without_node;
-mod written;
 
-use crate::format::{Entry, Scenario, Sources, read_tree};
-use crate::reader::resolved::Ron;
+use crate::format::{RegistryEntry, Scenario, Sources, read_tree};
+use crate::reader::resolved::RonValue;
 
 pub use crate::format::FaultFamily;
 pub use chaos::Chaos;
 pub use failure::Failure;
-pub use hunt::{Hunt, Tried};
-pub use runs::Runs;
-pub use shrink::{Progress, Shrunk, shrink, smallest};
+pub use runner::{Search, Trial};
+pub use seeds::SearchSeeds;
+pub use shrink::{MinimizedScenario, ProgressCallback, shrink, shrink_to_smallest};
 
-/// What a changed scenario is read with.
+/// The context needed to parse a modified scenario.
 #[derive(Clone, Copy)]
-pub struct Surroundings<'s> {
-    /// The files that scenarios can name, besides those on the disk.
+pub struct ScenarioLoader<'s> {
+    /// The files that scenarios can refer to in addition to those on disk.
     pub sources: &'s Sources,
-    /// Where the scenario comes from: what it names is beside that.
+    /// The path of the scenario. File references are resolved relative to it.
     pub path: &'s str,
-    /// The protocols.
-    pub registry: &'s [&'s dyn Entry],
+    /// The available protocols.
+    pub registry: &'s [&'s dyn RegistryEntry],
 }
 
-impl Surroundings<'_> {
-    /// Reads a scenario; none if it makes no sense.
-    fn read(&self, tree: &Ron) -> Option<Scenario> {
+impl ScenarioLoader<'_> {
+    /// Parses a scenario from its syntax tree. Returns `None` if it is invalid.
+    fn read(&self, tree: &RonValue) -> Option<Scenario> {
         read_tree(self.sources, self.path, tree, self.registry)
     }
 }

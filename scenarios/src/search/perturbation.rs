@@ -1,23 +1,23 @@
-//! What one run of a search has to bear.
+//! The faults that a search injects into one run.
 
-use crate::reader::resolved::Ron;
+use crate::reader::resolved::RonValue;
 
-/// What makes a run of a search another than the scenario says.
+/// The changes that one run of a search makes to the base scenario.
 #[derive(Debug, Default)]
 pub(super) struct Perturbation {
-    /// Faults, each as it is written.
+    /// Additional faults, in RON syntax.
     pub(super) faults: Vec<String>,
-    /// Messages that come late, each as it is written.
+    /// Delayed messages, in the syntax of `network.late`.
     pub(super) late: Vec<String>,
-    /// Fields of the network.
-    pub(super) network: Vec<(&'static str, Ron)>,
-    /// When the network is calm again.
-    pub(super) timing: Option<Ron>,
+    /// Overridden fields of `network`.
+    pub(super) network: Vec<(&'static str, RonValue)>,
+    /// The `timing` value that specifies when the network stabilizes.
+    pub(super) timing: Option<RonValue>,
 }
 
 impl Perturbation {
-    /// Puts it into a scenario.
-    pub(super) fn put_into(self, tree: &mut Ron) {
+    /// Applies the changes to a scenario's syntax tree.
+    pub(super) fn apply(self, tree: &mut RonValue) {
         if let Some(timing) = self.timing {
             tree.set("timing", timing);
         }
@@ -26,12 +26,12 @@ impl Perturbation {
                 network.set(name, value);
             }
             if !self.late.is_empty() {
-                let late = self.late.iter().map(|late| Ron::text(late));
-                network.set("late", Ron::List(late.collect()));
+                let late = self.late.iter().map(|late| RonValue::text(late));
+                network.set("late", RonValue::List(late.collect()));
             }
         }
-        if let Some(Ron::List(faults)) = tree.field("faults").map(Ron::written) {
-            faults.extend(self.faults.into_iter().map(Ron::Leaf));
+        if let Some(RonValue::List(faults)) = tree.field("faults").map(RonValue::written) {
+            faults.extend(self.faults.into_iter().map(RonValue::Leaf));
         }
     }
 }

@@ -1,99 +1,113 @@
-//! The workload of a run, written out with a job for each request, so that each can be left out by itself.
+//! Expands the workload of a run into one job per request, so that requests can be removed individually.
 
 use std::collections::BTreeMap;
 
-use sim_core::kernel::time::Span;
-use sim_core::trace::{Trace, What};
+use sim_core::kernel::time::SimDuration;
+use sim_core::trace::{Trace, TraceEventKind};
 
-use crate::format::{Delivery, Interval, Job, Scenario, Schedule};
-use crate::reader::resolved::Ron;
+use crate::format::{RequestInterval, RequestSchedule, Scenario, ScriptedDelivery, WorkloadEntry};
+use crate::reader::resolved::RonValue;
 
-/// All that was asked up to the event `until`, `slower` times as late. A trace does not say which job made a request: this takes the job
-/// that has most words in common with it, and prefers one that was due. None if no job asks that process.
-pub(super) fn requests(scenario: &Scenario, trace: &Trace, until: u64, slower: u64) -> Option<Ron> {
+/// Returns one job for each request up to the event `until`, with all times multiplied by the stretch factor.
+///
+/// A trace does not record which job issued a request. This function picks the job that shares the most words with the
+/// request, and breaks ties in favor of a job that was due. Returns `None` if no job targets the request's node.
+pub(super) fn expand_workload(
+    scenario: &Scenario,
+    trace: &Trace,
+    until: u64,
+    stretch: u64,
+) -> Option<RonValue> {
     let mut tree = scenario.tree.clone();
-    let Ron::List(jobs) = tree.field("workload")?.written() else {
+    let RonValue::List(jobs) = tree.field("workload")?.written() else {
         return None;
     };
     let operations = jobs
         .iter_mut()
         .map(|job| job.field("do").map(|it| it.without_defaults()));
-    let operations: Vec<Ron> = operations.collect::<Option<_>>()?;
+    let operations: Vec<RonValue> = operations.collect::<Option<_>>()?;
     let (mut all, mut counts) = (Vec::new(), BTreeMap::new());
     for record in trace.records.iter().take_while(|record| record.id <= until) {
-        let (What::Request(text) | What::Skip(text)) = record.what else {
+        let (TraceEventKind::Request(text) | TraceEventKind::Skip(text)) = record.what else {
             continue;
         };
-        let (at, summary) = (Span::from_nanos(record.at.as_nanos()), trace.text(text));
-        let may_ask = |job: &Job| {
+        let (at, summary) = (
+            SimDuration::from_nanos(record.at.as_nanos()),
+            trace.text(text),
+        );
+        let may_target_node = |job: &WorkloadEntry| {
             let has = |(first, last): &(u32, u32)| (*first..=*last).contains(&record.node.0);
-            let nodes = job.node.certain(scenario.nodes);
+            let nodes = job.node.static_ranges(scenario.nodes);
             nodes.is_none_or(|all| all.iter().any(has))
         };
         let jobs = scenario.workload.iter().enumerate();
-        let jobs = jobs.filter(|(_, job)| may_ask(job));
-        // A request that waited for a paused process comes later than it was due.
-        let (place, job) = jobs.max_by_key(|(place, job)| {
+        let jobs = jobs.filter(|(_, job)| may_target_node(job));
+        // A request to a paused node is recorded later than it was due, so the time is only a tiebreaker.
+        let (index, job) = jobs.max_by_key(|(index, job)| {
             (
-                shared_words(&operations[*place].line(), summary),
+                shared_words(&operations[*index].line(), summary),
                 is_due(&job.schedule, at),
             )
         })?;
-        let count: &mut u64 = counts.entry((place, record.node)).or_default();
+        let count: &mut u64 = counts.entry((index, record.node)).or_default();
         *count += 1;
-        let mut asked = operations[place].clone();
+        let mut operation = operations[index].clone();
         if job.numbered && *count > 1 {
-            add_number(&mut asked, *count, summary);
+            add_number(&mut operation, *count, summary);
         }
         let fields = vec![
-            ("at", Ron::text(&at.saturating_mul(slower).to_string())),
-            ("node", Ron::Leaf(record.node.0.to_string())),
-            ("do", asked),
+            (
+                "at",
+                RonValue::text(&at.saturating_mul(stretch).to_string()),
+            ),
+            ("node", RonValue::Leaf(record.node.0.to_string())),
+            ("do", operation),
         ];
-        all.push(Ron::Struct(String::new(), fields));
+        all.push(RonValue::Struct(String::new(), fields));
     }
-    Some(Ron::List(all))
+    Some(RonValue::List(all))
 }
 
-/// The same scenario with a job in the place of a message that arrives, both given by their places; none if the job does not ask the
-/// sender of that message.
-pub(super) fn asked_at_receiver(tree: &Ron, message: usize, job: usize) -> Option<Ron> {
+/// Removes the delivery at index `message` and sends the request of `job` directly to that message's receiver.
+///
+/// Returns `None` if the job does not target the sender of the message.
+pub(super) fn redirect_request(tree: &RonValue, message: usize, job: usize) -> Option<RonValue> {
     let mut tree = tree.clone();
-    let Ron::List(messages) = tree.field("network")?.field("deliver")? else {
+    let RonValue::List(messages) = tree.field("network")?.field("deliver")? else {
         return None;
     };
-    let Delivery { message, at } = messages
+    let ScriptedDelivery { message, at } = messages
         .remove(message)
         .line()
         .trim_matches('"')
         .parse()
         .ok()?;
-    let Ron::List(jobs) = tree.field("workload")? else {
+    let RonValue::List(jobs) = tree.field("workload")? else {
         return None;
     };
     let job = jobs.get_mut(job)?;
     if job.field("node")?.line() != message.from.to_string() {
         return None;
     }
-    job.set("node", Ron::Leaf(message.to.to_string()));
-    job.set("at", Ron::text(&at?.to_string()));
+    job.set("node", RonValue::Leaf(message.to.to_string()));
+    job.set("at", RonValue::text(&at?.to_string()));
     Some(tree)
 }
 
-fn is_due(schedule: &Schedule, at: Span) -> bool {
+fn is_due(schedule: &RequestSchedule, at: SimDuration) -> bool {
     match schedule {
-        Schedule::Once { at: once } => *once == at,
-        Schedule::Repeated {
-            every: Interval::Period(every),
+        RequestSchedule::Once { at: once } => *once == at,
+        RequestSchedule::Repeated {
+            every: RequestInterval::Period(every),
             ramp: None,
             from,
             ..
         } => at >= *from && (at.as_nanos() - from.as_nanos()).is_multiple_of(every.as_nanos()),
-        Schedule::Repeated { .. } => true,
+        RequestSchedule::Repeated { .. } => true,
     }
 }
 
-/// How many words of an operation the summary of a request contains.
+/// Counts the words of an operation that occur in the summary of a request.
 fn shared_words(operation: &str, summary: &str) -> usize {
     let words = operation.split(|c: char| !c.is_alphanumeric());
     words
@@ -101,20 +115,21 @@ fn shared_words(operation: &str, summary: &str) -> usize {
         .count()
 }
 
-/// Numbers the text that the port has numbered in this summary: the value of `Put("key", "new 2")`, not its key.
-fn add_number(asked: &mut Ron, number: u64, summary: &str) -> bool {
+/// Appends `number` to the string argument that is numbered in `summary`: the value of `Put("key", "new 2")`, not its
+/// key.
+fn add_number(operation: &mut RonValue, number: u64, summary: &str) -> bool {
     let inside = |value| add_number(value, number, summary);
-    match asked {
-        Ron::Leaf(text) => {
+    match operation {
+        RonValue::Leaf(text) => {
             let numbered = text
                 .strip_suffix('"')
                 .map(|text| format!("{text} {number}\""));
-            // A long summary is cut before its number.
+            // A long summary may be truncated before the number.
             let numbered = numbered.filter(|it| summary.contains(it) || summary.ends_with('…'));
             numbered.map(|numbered| *text = numbered).is_some()
         }
-        Ron::Struct(_, fields) => fields.iter_mut().rev().map(|(_, value)| value).any(inside),
-        Ron::Tuple(_, items) | Ron::List(items) => items.iter_mut().rev().any(inside),
+        RonValue::Struct(_, fields) => fields.iter_mut().rev().map(|(_, value)| value).any(inside),
+        RonValue::Tuple(_, items) | RonValue::List(items) => items.iter_mut().rev().any(inside),
         _ => false,
     }
 }
@@ -124,11 +139,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_is_numbered_and_its_key_is_not() {
+    fn numbers_value_but_not_key() {
         let numbered = |texts: &[&str], summary| {
-            let mut asked = Ron::List(texts.iter().map(|text| Ron::text(text)).collect());
-            add_number(&mut asked, 2, summary);
-            asked.line()
+            let mut operation =
+                RonValue::List(texts.iter().map(|text| RonValue::text(text)).collect());
+            add_number(&mut operation, 2, summary);
+            operation.line()
         };
         assert_eq!(
             numbered(&["key", "new"], r#"Put("key", "new 2")"#),

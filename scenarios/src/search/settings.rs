@@ -1,13 +1,13 @@
 //! Random protocol settings and workload operations, for `check --vary-settings`.
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
-use super::Surroundings;
-use super::dice::Dice;
-use super::draw::rounded;
-use crate::format::{Scenario, Schedule, Sentence, Variation};
-use crate::reader::resolved::Ron;
+use super::ScenarioLoader;
+use super::generate::rounded;
+use super::rng::FaultRng;
+use crate::format::{AssertionKind, RequestSchedule, Scenario, Variation};
+use crate::reader::resolved::RonValue;
 use crate::reader::variation::FreeSetting;
 
 /// Maximum number of operations that are added to a workload.
@@ -23,7 +23,7 @@ impl Scenario {
         self.eligible_settings().map(|it| it.name).collect()
     }
 
-    /// Returns the settings that this scenario sets and `base` leaves to the search, as arguments of `--set`.
+    /// Returns the settings that this scenario sets but `base` leaves unset, formatted as arguments of `--set`.
     #[must_use]
     pub fn sampled_settings(&self, base: &Scenario) -> Vec<String> {
         let mut tree = self.tree.clone();
@@ -42,8 +42,8 @@ impl Scenario {
 
     /// Returns whether the variation preserves all properties that the scenario asserts.
     fn admits(&self, variation: &Variation) -> bool {
-        !self.expect.iter().any(|it| match &it.sentence {
-            Sentence::Always { property } | Sentence::Eventually { property, .. } => {
+        !self.expect.iter().any(|it| match &it.kind {
+            AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
                 variation.forfeits.contains(&property.as_str())
             }
             _ => false,
@@ -51,36 +51,36 @@ impl Scenario {
     }
 }
 
-/// Returns the scenario with the settings and operations of this combination, which is a seed.
+/// Returns the scenario with settings and operations sampled from the seed `combination`.
 ///
 /// Each combination changes only some of the settings, as in swarm testing (Groce et al. 2012). A change
 /// is skipped if the protocol rejects it, for example because it conflicts with an earlier one.
 pub(super) fn sample(
-    surroundings: Surroundings<'_>,
+    loader: ScenarioLoader<'_>,
     base: &Scenario,
     combination: u64,
 ) -> Option<Scenario> {
-    let mut dice = Dice::of(combination, STREAM);
-    let mut varied = surroundings.read(&base.tree)?;
-    let mut apply = |change: &dyn Fn(&mut Ron) -> Option<()>| {
+    let mut rng = FaultRng::new(combination, STREAM);
+    let mut varied = loader.read(&base.tree)?;
+    let mut apply = |change: &dyn Fn(&mut RonValue) -> Option<()>| {
         let mut tree = varied.tree.clone();
-        if let Some(changed) = change(&mut tree).and_then(|()| surroundings.read(&tree)) {
+        if let Some(changed) = change(&mut tree).and_then(|()| loader.read(&tree)) {
             varied = changed;
         }
     };
-    let percent = *dice.one_of(&[25, 50, 75]);
+    let percent = *rng.choose(&[25, 50, 75]);
     for setting in base.eligible_settings() {
-        if dice.below(100) < percent && !setting.variation.values.is_empty() {
-            let value = dice.one_of(setting.variation.values);
+        if rng.below(100) < percent && !setting.variation.values.is_empty() {
+            let value = rng.choose(setting.variation.values);
             apply(&|tree| set(tree, setting, value));
         }
     }
-    for job in jobs(base, &mut dice) {
+    for job in jobs(base, &mut rng) {
         apply(&|tree| {
-            let Ron::List(jobs) = tree.field("workload")?.written() else {
+            let RonValue::List(jobs) = tree.field("workload")?.written() else {
                 return None;
             };
-            jobs.push(Ron::Leaf(job.clone()));
+            jobs.push(RonValue::Leaf(job.clone()));
             Some(())
         });
     }
@@ -89,7 +89,7 @@ pub(super) fn sample(
 
 /// Resets each sampled setting of `varied` to its default, as long as `still_fails` holds.
 pub(super) fn reset_unneeded(
-    surroundings: Surroundings<'_>,
+    loader: ScenarioLoader<'_>,
     base: &Scenario,
     mut varied: Scenario,
     still_fails: impl Fn(&Scenario) -> bool,
@@ -97,11 +97,11 @@ pub(super) fn reset_unneeded(
     // A later setting may require an earlier one.
     for setting in base.free_settings.iter().rev() {
         let mut tree = varied.tree.clone();
-        if let Some(Ron::Struct(_, fields)) = parent(&mut tree, setting) {
+        if let Some(RonValue::Struct(_, fields)) = parent(&mut tree, setting) {
             fields.retain(|(name, value)| *name != setting.name || value.is_default());
         }
         if tree != varied.tree
-            && let Some(simpler) = surroundings.read(&tree).filter(&still_fails)
+            && let Some(simpler) = loader.read(&tree).filter(&still_fails)
         {
             varied = simpler;
         }
@@ -115,49 +115,49 @@ fn parent_fields(setting: &FreeSetting) -> impl Iterator<Item = &str> {
     names.filter(|name| !name.starts_with(char::is_uppercase))
 }
 
-fn parent<'t>(tree: &'t mut Ron, setting: &FreeSetting) -> Option<&'t mut Ron> {
+fn parent<'t>(tree: &'t mut RonValue, setting: &FreeSetting) -> Option<&'t mut RonValue> {
     parent_fields(setting).try_fold(tree, |parent, name| parent.field(name))
 }
 
-fn set(tree: &mut Ron, setting: &FreeSetting, value: &str) -> Option<()> {
+fn set(tree: &mut RonValue, setting: &FreeSetting, value: &str) -> Option<()> {
     let parent = parent(tree, setting)?.written();
-    if let Ron::Tuple(name, items) = parent
+    if let RonValue::Tuple(name, items) = parent
         && items.is_empty()
     {
-        *parent = Ron::Struct(std::mem::take(name), Vec::new());
+        *parent = RonValue::Struct(std::mem::take(name), Vec::new());
     }
-    parent.set(setting.name, Ron::Leaf(value.to_owned()));
+    parent.set(setting.name, RonValue::Leaf(value.to_owned()));
     Some(())
 }
 
-/// Returns random jobs, in RON, at about the time of the scenario's own.
-fn jobs(base: &Scenario, dice: &mut Dice) -> Vec<String> {
+/// Returns random jobs in RON syntax, scheduled around the same time as the scenario's own jobs.
+fn jobs(base: &Scenario, rng: &mut FaultRng) -> Vec<String> {
     let variations = base.protocol.sample_operations().iter();
     let operations: Vec<&str> = variations
         .filter(|variation| base.admits(variation))
         .flat_map(|variation| variation.values.iter().copied())
         .collect();
-    let takes_requests = |node: &u32| base.protocol.takes_requests(NodeId(*node));
+    let takes_requests = |node: &u32| base.protocol.accepts_requests(NodeId(*node));
     let clients: Vec<u32> = (0..base.nodes).filter(takes_requests).collect();
     if operations.is_empty() || clients.is_empty() {
         return Vec::new();
     }
     let starts = base.workload.iter().map(|job| match job.schedule {
-        Schedule::Once { at } => at,
-        Schedule::Repeated { from, .. } => from,
+        RequestSchedule::Once { at } => at,
+        RequestSchedule::Repeated { from, .. } => from,
     });
-    let last_start = starts.fold(Span::from_millis(10), Span::max);
+    let last_start = starts.fold(SimDuration::from_millis(10), SimDuration::max);
     let window = last_start
         .saturating_mul(2)
         .as_nanos()
         .min(base.stop.at.as_nanos() / 2);
-    let count = dice.below(MAX_OPERATIONS + 1);
+    let count = rng.below(MAX_OPERATIONS + 1);
     let job = |number: u64| {
-        let operation = dice
-            .one_of(&operations)
+        let operation = rng
+            .choose(&operations)
             .replace("{n}", &number.to_string())
-            .replace("{node}", &dice.below(base.nodes.into()).to_string());
-        let (at, node) = (rounded(dice.below(window)), dice.one_of(&clients));
+            .replace("{node}", &rng.below(base.nodes.into()).to_string());
+        let (at, node) = (rounded(rng.below(window)), rng.choose(&clients));
         format!("(at: \"{at}\", node: {node}, do: {operation})")
     };
     (1..=count).map(job).collect()

@@ -1,82 +1,84 @@
-//! Makes a failing scenario small: whatever can go without the failure is taken away.
+//! Minimizes a failing scenario by removing everything that the failure does not need.
 //!
-//! Draws are keyed by what they are about. So whatever is left over meets the same fate as before, and most of what has nothing to do
-//! with the failure can go at the first try. If a promise was broken by an event, it is written out in the end which messages have to
-//! arrive for it: then no draw of the network plays a part any more.
+//! Random choices are keyed draws, so removing one part of a scenario does not change the choices for the rest. Most
+//! unrelated parts can therefore be removed on the first attempt. If an event caused the violation, the minimized
+//! scenario lists the required message deliveries explicitly, so that it no longer depends on network randomness.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use sim_core::kernel::canonical::Fold;
+use sim_core::kernel::canonical::StableHasher;
 use sim_core::kernel::property::Moment;
-use sim_core::kernel::time::Span;
-use sim_core::sim::Ended;
-use sim_core::trace::What;
+use sim_core::kernel::time::SimDuration;
+use sim_core::sim::StopReason;
+use sim_core::trace::TraceEventKind;
 
-use super::Surroundings;
+use super::ScenarioLoader;
+use super::explicit_schedule::STRETCH_FACTOR;
 use super::failure::Failure;
-use super::simpler::simpler;
-use super::without_node::{nodes, without_node};
-use super::written::SLOWER;
-use crate::format::{Scenario, Trace as Level};
+use super::reductions::reductions;
+use super::remove_node::{node_count, without_node};
+use crate::format::{Scenario, TraceLevel as Level};
 use crate::pool::in_order;
-use crate::reader::resolved::Ron;
-use crate::run::{Options, Run, run};
+use crate::reader::resolved::RonValue;
+use crate::run::{Run, RunOptions, run};
 
-/// A run with more steps is written out before anything else is tried: messages and timers.
-const MANY: usize = 100;
+/// The number of steps from which a run is converted to an explicit schedule before other reductions are tried.
+const LARGE_SCHEDULE_STEPS: usize = 100;
 
-/// What takes so few steps is small enough without timers that are written out.
-const FEW: usize = 12;
+/// The number of steps below which a run is small enough without an explicit schedule.
+const SMALL_SCHEDULE_STEPS: usize = 12;
 
-/// So many nodes are tried, one after the other.
+/// Maximum number of nodes to try when removing a node or replacing a random node selection.
 pub(super) const NODES_MAX: usize = 9;
 
-/// Runs it. Nobody asks why something broke: only whether it did.
-pub(super) fn run_silently(scenario: &Scenario, record: bool) -> Run {
-    let options = Options {
+/// Runs a scenario without explaining its violations.
+pub(super) fn run_without_explanations(scenario: &Scenario, record: bool) -> Run {
+    let options = RunOptions {
         record,
-        without_reasons: true,
-        ..Options::default()
+        skip_explanations: true,
+        ..RunOptions::default()
     };
     run(scenario, options)
 }
 
-/// What is left of a scenario.
+/// A minimized scenario, with statistics about the minimization.
 #[derive(Debug)]
-pub struct Shrunk {
-    /// So many runs it took.
+pub struct MinimizedScenario {
+    /// The number of runs that the minimization took.
     pub runs: u64,
-    /// So many messages arrive in it until the promise is broken.
+    /// The number of messages received before the violation.
     pub deliveries: u64,
-    /// Nothing more can go. Else it was stopped, and fails all the same.
-    pub is_small: bool,
-    /// What it breaks.
+    /// Whether no further reduction applies. If false, minimization stopped early, but the scenario still reproduces
+    /// the failure.
+    pub is_minimal: bool,
+    /// The failure that the scenario reproduces.
     pub failure: Failure,
-    tree: Ron,
+    tree: RonValue,
 }
 
-impl Shrunk {
-    /// As a file that takes the place of the scenario.
+impl MinimizedScenario {
+    /// Returns the contents of a scenario file for the same directory as the original.
     #[must_use]
     pub fn text(&self) -> String {
-        let promise = &self.failure.promise;
-        let about = match self.is_small {
-            true => format!("// All that it takes to break this: {promise}\n"),
+        let property = &self.failure.property;
+        let header = match self.is_minimal {
+            true => format!("// Minimized scenario that violates: {property}\n"),
             false => format!(
-                "// This breaks: {promise}. Perhaps it takes less: not everything was tried.\n"
+                "// Partially minimized scenario (shrinking stopped early) that violates: {property}\n"
             ),
         };
-        about + &self.tree.file()
+        header + &self.tree.file()
     }
 
-    /// The same as a file in this folder, which is there: files that it names are found from there.
+    /// Returns the contents of a scenario file for an existing directory. File references are made relative to that
+    /// directory.
     #[must_use]
-    pub fn text_in(&self, folder: &Path) -> String {
-        let tree = self.tree.with_files(&|file| file.seen_from(folder));
+    pub fn text_in(&self, directory: &Path) -> String {
+        let tree = self.tree.with_files(&|file| file.seen_from(directory));
         let failure = self.failure.clone();
-        Shrunk {
+        MinimizedScenario {
             failure,
             tree,
             ..*self
@@ -85,21 +87,23 @@ impl Shrunk {
     }
 }
 
-/// Shrinks each scenario, keeping its failure, and returns the smallest; `None` if there are no scenarios. At most `jobs` are shrunk at a
-/// time, each with at most `runs_max` runs. `progress` is told before each run. If it stops the work, the result is as small as it was by
-/// then.
+/// Shrinks each scenario while preserving its failure, and returns the smallest result. Returns `None` if `scenarios`
+/// is empty.
+///
+/// Shrinks at most `jobs` scenarios in parallel, each with at most `runs_max` runs. `progress` is called before each
+/// run. If it returns `Break`, the smallest result so far is returned.
 #[must_use]
-pub fn smallest(
-    surroundings: Surroundings<'_>,
+pub fn shrink_to_smallest(
+    loader: ScenarioLoader<'_>,
     scenarios: &[(Scenario, &Failure)],
     runs_max: u64,
     jobs: usize,
-    progress: &Progress<'_>,
-) -> Option<Shrunk> {
-    let one = |turn: u64| {
-        let (scenario, failure) = scenarios.get(usize::try_from(turn).ok()?)?;
-        let small = shrink(surroundings, scenario, failure, runs_max, progress);
-        Some(small)
+    progress: &ProgressCallback<'_>,
+) -> Option<MinimizedScenario> {
+    let one = |index: u64| {
+        let (scenario, failure) = scenarios.get(usize::try_from(index).ok()?)?;
+        let minimized = shrink(loader, scenario, failure, runs_max, progress);
+        Some(minimized)
     };
     let mut all = Vec::new();
     in_order(
@@ -115,97 +119,103 @@ pub fn smallest(
         .min_by_key(|shrunk| (shrunk.deliveries, shrunk.text().len()))
 }
 
-/// Who is told before each run, and may stop the work.
-pub type Progress<'p> = dyn Fn() -> ControlFlow<()> + Sync + 'p;
+/// A callback that is invoked before each run and can stop the work by returning `Break`.
+pub type ProgressCallback<'p> = dyn Fn() -> ControlFlow<()> + Sync + 'p;
 
-/// Makes a scenario small that fails in this way. At most so many runs are done; `progress` is told before each, and may stop the work.
+/// Minimizes a scenario while preserving `failure`, using at most `runs_max` runs.
+///
+/// `progress` is called before each run and can stop the minimization.
 #[must_use]
 pub fn shrink(
-    surroundings: Surroundings<'_>,
+    loader: ScenarioLoader<'_>,
     scenario: &Scenario,
     failure: &Failure,
     runs_max: u64,
-    progress: &Progress<'_>,
-) -> Shrunk {
+    progress: &ProgressCallback<'_>,
+) -> MinimizedScenario {
     let mut shrinker = Shrinker {
-        surroundings,
+        loader,
         failure,
-        seen: BTreeMap::new(),
+        tested: BTreeMap::new(),
         needs_bug: false,
-        was_too_much: true,
-        may_be_late: false,
+        exceeds_tolerance: true,
+        allows_late_timers: false,
         runs: 0,
         runs_max,
         is_stopped: false,
         progress,
     };
     let mut tree = scenario.tree.clone();
-    tree.set("trace", Ron::Leaf("Off".to_owned()));
-    tree.set("measure", Ron::Default(Box::new(Ron::List(vec![]))));
+    tree.set("trace", RonValue::Leaf("Off".to_owned()));
+    tree.set(
+        "measure",
+        RonValue::Default(Box::new(RonValue::List(vec![]))),
+    );
     let first = shrinker.run(scenario, false);
     if let (Some(run), Some(stop)) = (&first, tree.field("stop")) {
-        // What goes wild without something is given up soon.
-        let most = (2 * run.metrics.events + 1_000).min(scenario.stop.events);
-        stop.set("events", Ron::Leaf(most.to_string()));
+        // Limit the number of events, so that a candidate that never settles is rejected quickly.
+        let limit = (2 * run.metrics.events + 1_000).min(scenario.stop.events);
+        stop.set("events", RonValue::Leaf(limit.to_string()));
     }
-    shrinker.was_too_much = first.is_none_or(|run| run.too_many_faulty.is_some());
+    shrinker.exceeds_tolerance = first.is_none_or(|run| run.too_many_faulty.is_some());
     shrinker.needs_bug = shrinker.holds_without_bug(&tree);
-    shrinker.may_be_late = shrinker.needs_bug || is_untimely(scenario);
-    tree = shrinker.cut_off(&tree).unwrap_or(tree);
-    tree = shrinker.timed(&tree).unwrap_or(tree);
-    tree = shrinker.named(&tree).unwrap_or(tree);
-    tree = shrinker.over_assumed_links(&tree).unwrap_or(tree);
-    if !shrinker.thin_schedule(&mut tree, MANY, &[SLOWER]) {
+    shrinker.allows_late_timers = shrinker.needs_bug || has_timing_faults(scenario);
+    tree = shrinker.stop_after_violation(&tree).unwrap_or(tree);
+    tree = shrinker.pin_fault_times(&tree).unwrap_or(tree);
+    tree = shrinker.pin_fault_targets(&tree).unwrap_or(tree);
+    tree = shrinker.with_assumed_links(&tree).unwrap_or(tree);
+    if !shrinker.reduce_schedule(&mut tree, LARGE_SCHEDULE_STEPS, &[STRETCH_FACTOR]) {
         while let Some(shorter) = shrinker.with_another_seed(&tree) {
             tree = shorter;
         }
-        shrinker.thin(&mut tree);
-        shrinker.thin_messages(&mut tree);
+        shrinker.reduce(&mut tree);
+        shrinker.reduce_deliveries(&mut tree);
     }
-    // What could not be written out in the long run may be in the short one.
-    shrinker.thin_schedule(&mut tree, FEW, &[SLOWER, 1]);
+    // An explicit schedule that did not reproduce the long run may reproduce the shorter one.
+    shrinker.reduce_schedule(&mut tree, SMALL_SCHEDULE_STEPS, &[STRETCH_FACTOR, 1]);
     if let Some(any) = shrinker.without_seed(&tree) {
         tree = any;
-        shrinker.thin(&mut tree);
+        shrinker.reduce(&mut tree);
     }
-    // What is small is broken sooner.
-    tree = shrinker.cut_off(&tree).unwrap_or(tree);
-    tree = shrinker.over_sooner(&tree).unwrap_or(tree);
-    tree = shrinker.without_limit(&tree).unwrap_or(tree);
-    // Now something may be in vain.
-    shrinker.thin(&mut tree);
+    // The reduced scenario may fail earlier.
+    tree = shrinker.stop_after_violation(&tree).unwrap_or(tree);
+    tree = shrinker.halve_stop_time(&tree).unwrap_or(tree);
+    tree = shrinker.without_event_limit(&tree).unwrap_or(tree);
+    // The earlier stop time may have made more parts unnecessary.
+    shrinker.reduce(&mut tree);
     tree.set(
         "trace",
-        Ron::Default(Box::new(Ron::Leaf("Messages".to_owned()))),
+        RonValue::Default(Box::new(RonValue::Leaf("Messages".to_owned()))),
     );
     shrinker.show_implicated_settings(&mut tree);
-    tree = surroundings.without_params(tree);
-    Shrunk {
+    tree = loader.without_params(tree);
+    MinimizedScenario {
         runs: shrinker.runs,
         deliveries: shrinker.deliveries(&tree).unwrap_or_default(),
-        is_small: !shrinker.is_stopped && shrinker.runs < runs_max,
+        is_minimal: !shrinker.is_stopped && shrinker.runs < runs_max,
         failure: failure.clone(),
         tree: tree.without_defaults(),
     }
 }
 
-impl Surroundings<'_> {
-    /// The parameters are filled in, but for those that an expectation names. What is left is asked, whatever its condition was.
-    fn without_params(&self, mut tree: Ron) -> Ron {
-        let without = |tree: &Ron, name: &str| {
+impl ScenarioLoader<'_> {
+    /// Removes `about` and the `where` conditions of the remaining assertions. Also removes `params`, whose values are
+    /// already substituted, unless an assertion refers to them.
+    fn without_params(&self, mut tree: RonValue) -> RonValue {
+        let without = |tree: &RonValue, name: &str| {
             let mut tree = tree.clone();
-            if let Ron::Struct(_, fields) = &mut tree {
+            if let RonValue::Struct(_, fields) = &mut tree {
                 fields.retain(|(key, _)| *key != name);
             }
             tree
         };
         tree = without(&tree, "about");
-        if let Some(Ron::List(expect)) = tree.field("expect") {
-            for sentence in expect {
-                if let Ron::Leaf(text) = sentence
-                    && let Some((asked, _)) = text.split_once(" where ")
+        if let Some(RonValue::List(expect)) = tree.field("expect") {
+            for assertion in expect {
+                if let RonValue::Leaf(text) = assertion
+                    && let Some((unconditional, _)) = text.split_once(" where ")
                 {
-                    *text = format!("{asked}\"");
+                    *text = format!("{unconditional}\"");
                 }
             }
         }
@@ -218,43 +228,48 @@ impl Surroundings<'_> {
 }
 
 pub(super) struct Shrinker<'s> {
-    pub(super) surroundings: Surroundings<'s>,
+    pub(super) loader: ScenarioLoader<'s>,
     pub(super) failure: &'s Failure,
-    /// Digests of what was tried, for the texts may be large; and whether it failed.
-    seen: BTreeMap<u64, bool>,
-    /// The protocol has a bug on purpose, and holds without it. So must what is left, or it would show something else.
+    /// The hash of each tested candidate, and whether it reproduced the failure. Hashes save memory, because scenarios
+    /// can be large.
+    tested: BTreeMap<u64, bool>,
+    /// Whether the failure depends on a deliberate bug in the protocol. If so, every candidate must also depend on it,
+    /// or it would show a different failure.
     needs_bug: bool,
-    /// A bug on purpose has to show whatever the time takes. Else timers may only be late if something was late before: many a promise
-    /// depends on that.
-    pub(super) may_be_late: bool,
-    /// More failed than the protocol bears. Else that must stay so, for then it promises nothing.
-    was_too_much: bool,
+    /// Whether timers may fire late.
+    ///
+    /// Many properties rely on timely timers. Late timers are therefore allowed only if the failure depends on a
+    /// deliberate bug, or if the original scenario already has timing faults.
+    pub(super) allows_late_timers: bool,
+    /// Whether the original run exceeded the protocol's fault tolerance. If not, candidates must not exceed it either,
+    /// because the protocol's guarantees would no longer apply.
+    exceeds_tolerance: bool,
     runs: u64,
     runs_max: u64,
     is_stopped: bool,
-    progress: &'s Progress<'s>,
+    progress: &'s ProgressCallback<'s>,
 }
 
 impl Shrinker<'_> {
-    /// Takes away what can go, until nothing can.
-    pub(super) fn thin(&mut self, tree: &mut Ron) {
+    /// Applies reductions until none of them preserves the failure.
+    pub(super) fn reduce(&mut self, tree: &mut RonValue) {
         loop {
             while let Some(fewer) = self.without_one_node(tree) {
                 *tree = fewer;
             }
-            let (mut place, mut changed) = (0, false);
-            let mut changes = simpler(tree, self.failure);
-            while let Some(change) = changes.get(place) {
-                if self.is_over() {
+            let (mut index, mut changed) = (0, false);
+            let mut candidates = reductions(tree, self.failure);
+            while let Some(reduction) = candidates.get(index) {
+                if self.should_stop() {
                     return;
                 }
-                match self.fails(&change.of(tree)) {
+                match self.test_candidate(&reduction.apply(tree)) {
                     Some(smaller) => {
                         (*tree, changed) = (smaller, true);
-                        // What could not go before is tried again in the next turn.
-                        changes = simpler(tree, self.failure);
+                        // Reductions that were rejected earlier are retried in the next pass.
+                        candidates = reductions(tree, self.failure);
                     }
-                    None => place += 1,
+                    None => index += 1,
                 }
             }
             if !changed {
@@ -263,47 +278,47 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Writes out the settings that the run's warnings name, even if they have their default values.
-    fn show_implicated_settings(&self, tree: &mut Ron) {
-        let Some(scenario) = self.surroundings.read(tree) else {
+    /// Keeps the settings that the run's warnings name in the output, even if they have their default values.
+    fn show_implicated_settings(&self, tree: &mut RonValue) {
+        let Some(scenario) = self.loader.read(tree) else {
             return;
         };
-        let marks = run_silently(&scenario, false).marks;
+        let marks = run_without_explanations(&scenario, false).marks;
         let warnings = marks
             .keys()
             .filter_map(|name| scenario.protocol.warning(name));
-        for name in warnings.flat_map(|mark| mark.what.split('`').skip(1).step_by(2)) {
+        for name in warnings.flat_map(|mark| mark.description.split('`').skip(1).step_by(2)) {
             if let Some(setting) = tree.field("protocol").and_then(|it| it.field(name)) {
                 setting.written();
             }
         }
     }
 
-    /// Without one of the nodes, if it fails without that as well.
-    fn without_one_node(&mut self, tree: &mut Ron) -> Option<Ron> {
-        // Many are not tried one by one: if the last ones cannot go, few others can.
-        let mut all = (0..nodes(tree)?).rev().take(NODES_MAX);
+    /// Returns the scenario with one node removed, if the failure persists.
+    fn without_one_node(&mut self, tree: &mut RonValue) -> Option<RonValue> {
+        // Try only the last few nodes. If none of them can be removed, the others rarely can.
+        let mut all = (0..node_count(tree)?).rev().take(NODES_MAX);
         all.find_map(|node| {
             let fewer = without_node(tree, node, self.failure)?;
-            self.fails(&fewer)
+            self.test_candidate(&fewer)
         })
     }
 
-    /// So many messages arrive in a run of this until the promise is broken; none if it makes no sense.
-    pub(super) fn deliveries(&mut self, tree: &Ron) -> Option<u64> {
-        let mut scenario = self.surroundings.read(tree)?;
-        self.runs += u64::from(!self.is_over());
-        let mut run = run_silently(&scenario, false);
-        if let Some(broken) = self.broken_at(&run) {
-            self.runs += u64::from(!self.is_over());
+    /// Returns the number of messages received before the violation, or `None` if the scenario is invalid.
+    pub(super) fn deliveries(&mut self, tree: &RonValue) -> Option<u64> {
+        let mut scenario = self.loader.read(tree)?;
+        self.runs += u64::from(!self.should_stop());
+        let mut run = run_without_explanations(&scenario, false);
+        if let Some(broken) = self.violation_moment(&run) {
+            self.runs += u64::from(!self.should_stop());
             scenario.stop.events = broken.event;
-            run = run_silently(&scenario, false);
+            run = run_without_explanations(&scenario, false);
         }
         Some(run.metrics.counters.received)
     }
 
-    /// Does some work with so many runs at most.
-    pub(super) fn within<T>(&mut self, runs: u64, work: impl FnOnce(&mut Self) -> T) -> T {
+    /// Calls `work` with a budget of at most `runs` runs.
+    pub(super) fn with_budget<T>(&mut self, runs: u64, work: impl FnOnce(&mut Self) -> T) -> T {
         let all = self.runs_max;
         self.runs_max = all.min(self.runs + runs);
         let done = work(self);
@@ -311,53 +326,55 @@ impl Shrinker<'_> {
         done
     }
 
-    /// Has everything been tried that may be?
-    pub(super) const fn is_over(&self) -> bool {
+    /// Returns whether the run budget is exhausted or the shrinker was stopped.
+    pub(super) const fn should_stop(&self) -> bool {
         self.is_stopped || self.runs >= self.runs_max
     }
 
-    /// If this fails in the same way, gives it as it was read.
-    pub(super) fn fails(&mut self, tree: &Ron) -> Option<Ron> {
-        let mut fold = Fold::default();
-        fold.bytes(tree.without_defaults().line().as_bytes());
-        let digest = fold.digest();
-        if self.seen.insert(digest, false).is_some() {
+    /// Tests a candidate and returns its parsed tree if it reproduces the failure. Returns `None` for a candidate that
+    /// was already tested.
+    pub(super) fn test_candidate(&mut self, tree: &RonValue) -> Option<RonValue> {
+        let mut fold = StableHasher::default();
+        fold.write_bytes(tree.without_defaults().line().as_bytes());
+        let digest = fold.finish();
+        if self.tested.insert(digest, false).is_some() {
             return None;
         }
-        let failed = self.fails_now(tree);
-        self.seen.insert(digest, failed.is_some());
+        let failed = self.test_uncached(tree);
+        self.tested.insert(digest, failed.is_some());
         failed
     }
 
-    /// Nothing came of what was tried last: all that failed may be tried again from where the work goes on.
-    pub(super) fn goes_back(&mut self) {
-        self.seen.retain(|_, failed| !*failed);
+    /// Allows candidates that reproduced the failure to be tested again. Call this after abandoning a line of
+    /// reductions.
+    pub(super) fn backtrack(&mut self) {
+        self.tested.retain(|_, failed| !*failed);
     }
 
-    fn fails_now(&mut self, tree: &Ron) -> Option<Ron> {
-        let scenario = self.surroundings.read(tree)?;
+    fn test_uncached(&mut self, tree: &RonValue) -> Option<RonValue> {
+        let scenario = self.loader.read(tree)?;
         let run = self.run(&scenario, false)?;
-        if run.too_many_faulty.is_some() && !self.was_too_much {
+        if run.too_many_faulty.is_some() && !self.exceeds_tolerance {
             return None;
         }
-        let is_it = Failure::all(&run).contains(self.failure);
-        let is_it = is_it && (!self.needs_bug || self.holds_without_bug(tree));
-        is_it.then_some(scenario.tree)
+        let is_match = Failure::all(&run).contains(self.failure);
+        let is_match = is_match && (!self.needs_bug || self.holds_without_bug(tree));
+        is_match.then_some(scenario.tree)
     }
 
-    /// What this breaks; none if nobody wants to know any more.
-    fn broken(&mut self, scenario: &Scenario) -> Option<Vec<Failure>> {
+    /// Returns the failures of a scenario, or `None` if the shrinker was stopped.
+    fn failures(&mut self, scenario: &Scenario) -> Option<Vec<Failure>> {
         self.run(scenario, false).map(|run| Failure::all(&run))
     }
 
-    /// Is there a bug in the protocol, and is the promise kept without it?
-    fn holds_without_bug(&mut self, tree: &Ron) -> bool {
+    /// Returns whether the protocol has a deliberate bug and the property holds without it.
+    fn holds_without_bug(&mut self, tree: &RonValue) -> bool {
         let mut tree = tree.clone();
-        let had_bug = tree.field("protocol").is_some_and(without_bug);
-        let correct = had_bug.then(|| self.surroundings.read(&tree)).flatten();
-        let broken = correct.and_then(|scenario| self.broken(&scenario));
-        let is_it = |other: &Failure| other.promise == self.failure.promise;
-        broken.is_some_and(|broken| !broken.iter().any(is_it))
+        let had_bug = tree.field("protocol").is_some_and(remove_bugs);
+        let correct = had_bug.then(|| self.loader.read(&tree)).flatten();
+        let broken = correct.and_then(|scenario| self.failures(&scenario));
+        let is_match = |other: &Failure| other.property == self.failure.property;
+        broken.is_some_and(|broken| !broken.iter().any(is_match))
     }
 
     pub(super) fn run(&mut self, scenario: &Scenario, record: bool) -> Option<Run> {
@@ -366,157 +383,169 @@ impl Shrinker<'_> {
             return None;
         }
         self.runs += 1;
-        Some(run_silently(scenario, record))
+        Some(run_without_explanations(scenario, record))
     }
 
-    /// When the promise was broken; none if no event broke it.
-    pub(super) fn broken_at(&self, run: &Run) -> Option<Moment> {
+    /// Returns the moment of the violation or panic, or `None` if no event caused the failure.
+    pub(super) fn violation_moment(&self, run: &Run) -> Option<Moment> {
         if let Some(panicked) = &run.panicked {
             return Some(panicked.at);
         }
-        let findings = run.findings.iter();
-        let mut of_it = findings.filter(|finding| finding.subject == self.failure.promise);
-        of_it.find_map(|finding| finding.broken_by())
+        let results = run.assertions.iter();
+        let mut matching = results.filter(|result| result.subject == self.failure.property);
+        matching.find_map(|result| result.violating_event())
     }
 
-    /// The same run as far as it takes to break the promise; none if no event breaks it.
-    pub(super) fn cut_off(&mut self, tree: &Ron) -> Option<Ron> {
-        let scenario = self.surroundings.read(tree)?;
+    /// Moves the stop time to just after the violation. Returns `None` if no event caused the failure.
+    pub(super) fn stop_after_violation(&mut self, tree: &RonValue) -> Option<RonValue> {
+        let scenario = self.loader.read(tree)?;
         let run = self.run(&scenario, false)?;
-        let broken = self.broken_at(&run)?;
-        self.ended(tree, broken.at.as_nanos() + 1)
+        let broken = self.violation_moment(&run)?;
+        self.with_stop_time(tree, broken.at.as_nanos() + 1)
     }
 
-    /// The same with half of the time, and half of that, as long as something did not happen in time. What trouble needs to be over stays.
-    fn over_sooner(&mut self, tree: &Ron) -> Option<Ron> {
-        let scenario = self.surroundings.read(tree)?;
-        if !self.failure.is_owed || !scenario.faults.is_empty() {
+    /// Halves the stop time repeatedly while a liveness violation persists. Skips scenarios with faults, which need
+    /// time to end.
+    fn halve_stop_time(&mut self, tree: &RonValue) -> Option<RonValue> {
+        let scenario = self.loader.read(tree)?;
+        if !self.failure.is_liveness || !scenario.faults.is_empty() {
             return None;
         }
         let run = self.run(&scenario, false)?;
         let half = scenario.stop.at.as_nanos() / 2;
         let less = match run.ended {
-            Ended::Time if half > 0 => self.ended(tree, half)?,
+            StopReason::Time if half > 0 => self.with_stop_time(tree, half)?,
             _ => return None,
         };
-        Some(self.over_sooner(&less).unwrap_or(less))
+        Some(self.halve_stop_time(&less).unwrap_or(less))
     }
 
-    /// The same with an end after so many nanoseconds, or a little later.
-    fn ended(&mut self, tree: &Ron, nanos: u64) -> Option<Ron> {
+    /// Sets the stop time to `nanos`, rounded up to two significant digits, if the failure persists.
+    fn with_stop_time(&mut self, tree: &RonValue, nanos: u64) -> Option<RonValue> {
         let unit = 10_u64.pow(nanos.ilog10().saturating_sub(1));
-        let end = Span::from_nanos(nanos.next_multiple_of(unit));
+        let end = SimDuration::from_nanos(nanos.next_multiple_of(unit));
         let mut tree = tree.clone();
-        tree.field("stop")?.set("at", Ron::text(&end.to_string()));
-        self.fails(&tree)
+        tree.field("stop")?
+            .set("at", RonValue::text(&end.to_string()));
+        self.test_candidate(&tree)
     }
 
-    /// The same without a seed. If the protocol draws how long its timers run, that takes timers that are written out.
-    fn without_seed(&mut self, tree: &Ron) -> Option<Ron> {
-        let unseeded = |mut tree: Ron| {
-            tree.set("seed", Ron::Default(Box::new(Ron::Leaf("0".to_owned()))));
+    /// Resets the seed to its default, if the failure persists. A protocol with random timeouts needs an explicit
+    /// schedule for this.
+    fn without_seed(&mut self, tree: &RonValue) -> Option<RonValue> {
+        let unseeded = |mut tree: RonValue| {
+            tree.set(
+                "seed",
+                RonValue::Default(Box::new(RonValue::Leaf("0".to_owned()))),
+            );
             tree
         };
-        if self.surroundings.read(tree)?.seed == 0 {
+        if self.loader.read(tree)?.seed == 0 {
             return None;
         }
-        self.fails(&unseeded(tree.clone())).or_else(|| {
-            self.goes_back();
-            let written = self.all_written(tree, 0, &[SLOWER])?;
-            self.fails(&unseeded(written))
+        self.test_candidate(&unseeded(tree.clone())).or_else(|| {
+            self.backtrack();
+            let explicit = self.with_explicit_schedule(tree, 0, &[STRETCH_FACTOR])?;
+            self.test_candidate(&unseeded(explicit))
         })
     }
 
-    /// The same without a limit on events.
-    fn without_limit(&mut self, tree: &Ron) -> Option<Ron> {
+    /// Resets the event limit to its default, if the failure persists.
+    fn without_event_limit(&mut self, tree: &RonValue) -> Option<RonValue> {
         let mut tree = tree.clone();
-        let usual = Ron::Default(Box::new(Ron::Leaf(String::new())));
-        tree.field("stop")?.set("events", usual);
-        self.fails(&tree)
+        let default = RonValue::Default(Box::new(RonValue::Leaf(String::new())));
+        tree.field("stop")?.set("events", default);
+        self.test_candidate(&tree)
     }
 
-    /// The same with faults that strike at a time that was drawn, each at the time that it was.
-    fn timed(&mut self, tree: &Ron) -> Option<Ron> {
-        let timed = self.at_their_times(tree, "between")?;
-        self.fails(&timed)
+    /// Replaces each random fault time with the time that was sampled, if the failure persists.
+    fn pin_fault_times(&mut self, tree: &RonValue) -> Option<RonValue> {
+        let timed = self.replace_trigger_with_time(tree, "between")?;
+        self.test_candidate(&timed)
     }
 
-    /// The same with the time at which each fault first struck in the place of this trigger; none if no such fault struck.
-    pub(super) fn at_their_times(&mut self, tree: &Ron, trigger: &str) -> Option<Ron> {
-        let mut scenario = self.surroundings.read(tree)?;
+    /// Replaces the field `trigger` of each fault with the time at which the fault first fired. Returns `None` if no
+    /// such fault fired.
+    pub(super) fn replace_trigger_with_time(
+        &mut self,
+        tree: &RonValue,
+        trigger: &str,
+    ) -> Option<RonValue> {
+        let mut scenario = self.loader.read(tree)?;
         scenario.trace = Level::Messages;
         let trace = self.run(&scenario, true)?.trace?;
         let mut tree = tree.clone();
-        let Ron::List(faults) = tree.field("faults").map(Ron::written)? else {
+        let RonValue::List(faults) = tree.field("faults").map(RonValue::written)? else {
             return None;
         };
         let mut changed = false;
         for (number, fault) in (0..).zip(faults) {
-            let strikes = |what| matches!(what, What::Crash(it) | What::Fault(it) | What::Away(it) if it == number);
-            let joins = |what| what == What::Join(number);
-            // Whoever joins was away before, by the same fault.
-            let first = |is_it: &dyn Fn(What) -> bool| {
-                trace.records.iter().find(|record| is_it(record.what))
+            let fires = |what| matches!(what, TraceEventKind::Crash(it) | TraceEventKind::Fault(it) | TraceEventKind::Away(it) if it == number);
+            let joins = |what| what == TraceEventKind::Join(number);
+            // A `Join` fault first records that the node is absent, so prefer the join event.
+            let first = |is_match: &dyn Fn(TraceEventKind) -> bool| {
+                trace.records.iter().find(|record| is_match(record.what))
             };
-            let struck = first(&joins).or_else(|| first(&strikes));
-            if let (Some(record), Ron::Struct(_, fields)) = (struck, fault.written()) {
-                let at = Span::from_nanos(record.at.as_nanos()).to_string();
+            let fired = first(&joins).or_else(|| first(&fires));
+            if let (Some(record), RonValue::Struct(_, fields)) = (fired, fault.written()) {
+                let at = SimDuration::from_nanos(record.at.as_nanos()).to_string();
                 for (name, value) in fields.iter_mut().filter(|(name, _)| *name == trigger) {
-                    (*name, *value, changed) = ("at", Ron::text(&at), true);
+                    (*name, *value, changed) = ("at", RonValue::text(&at), true);
                 }
             }
         }
         changed.then_some(tree)
     }
 
-    /// The same with faults that name whom they befell, if they may befall all. Then nobody else is to blame for what is left.
-    fn named(&mut self, tree: &Ron) -> Option<Ron> {
-        let mut scenario = self.surroundings.read(tree)?;
+    /// Replaces `node: All` in each fault with the nodes that the fault affected, so that later reductions cannot
+    /// retarget it.
+    fn pin_fault_targets(&mut self, tree: &RonValue) -> Option<RonValue> {
+        let mut scenario = self.loader.read(tree)?;
         scenario.trace = Level::Messages;
         let trace = self.run(&scenario, true)?.trace?;
-        let mut befell: BTreeMap<u32, BTreeSet<u32>> = BTreeMap::new();
+        let mut targets: BTreeMap<u32, BTreeSet<u32>> = BTreeMap::new();
         for record in &trace.records {
-            if let What::Crash(fault) | What::Fault(fault) = record.what {
-                befell.entry(fault).or_default().insert(record.node.0);
+            if let TraceEventKind::Crash(fault) | TraceEventKind::Fault(fault) = record.what {
+                targets.entry(fault).or_default().insert(record.node.0);
             }
         }
         let mut tree = tree.clone();
-        let Ron::List(faults) = tree.field("faults").map(Ron::written)? else {
+        let RonValue::List(faults) = tree.field("faults").map(RonValue::written)? else {
             return None;
         };
         let mut changed = false;
         for (number, fault) in (0..).zip(faults) {
-            // Who is cut off is cut off from others.
-            let is_cut = matches!(fault, Ron::Struct(name, _) if name == "Isolate");
-            let (Some(nodes), Some(node)) = (befell.get(&number), fault.field("node")) else {
+            // `Isolate` affects the links to other nodes, so the trace does not identify its targets.
+            let is_cut = matches!(fault, RonValue::Struct(name, _) if name == "Isolate");
+            let (Some(nodes), Some(node)) = (targets.get(&number), fault.field("node")) else {
                 continue;
             };
-            if !is_cut && matches!(node, Ron::Leaf(text) if text == "All") {
-                let nodes = nodes.iter().map(|node| Ron::Leaf(node.to_string()));
-                (*node, changed) = (Ron::List(nodes.collect()), true);
+            if !is_cut && matches!(node, RonValue::Leaf(text) if text == "All") {
+                let nodes = nodes.iter().map(|node| RonValue::Leaf(node.to_string()));
+                (*node, changed) = (RonValue::List(nodes.collect()), true);
             }
         }
-        changed.then(|| self.fails(&tree)).flatten()
+        changed.then(|| self.test_candidate(&tree)).flatten()
     }
 }
 
-/// Was a process late, or its clock wrong?
-fn is_untimely(scenario: &Scenario) -> bool {
+/// Returns whether the scenario pauses or slows a node, or makes a clock drift.
+fn has_timing_faults(scenario: &Scenario) -> bool {
     let late = ["Pause", "Slow", "BrownOut", "Drift"];
     let mut texts = scenario.faults.iter().map(|fault| fault.text.as_str());
     texts.any(|text| late.iter().any(|name| text.starts_with(name)))
 }
 
-/// Takes the bug out of a protocol that makes one on purpose, or out of what is inside it. Says whether there was one.
-fn without_bug(protocol: &mut Ron) -> bool {
-    let Ron::Struct(_, fields) = protocol else {
+/// Removes deliberate bugs from a protocol and its nested protocols. Returns whether there were any.
+fn remove_bugs(protocol: &mut RonValue) -> bool {
+    let RonValue::Struct(_, fields) = protocol else {
         return false;
     };
     let all = fields.len();
     fields.retain(|(name, value)| *name != "bug" || value.is_default());
     let mut had_bug = fields.len() < all;
     for (_, value) in fields {
-        had_bug |= without_bug(value);
+        had_bug |= remove_bugs(value);
     }
     had_bug
 }

@@ -1,65 +1,75 @@
-//! Storms: the same trouble again and again in one run, so that what takes several events in the right order has many chances.
+//! Fault storms: the same fault repeated many times in one run, to trigger bugs that need several events in a specific
+//! order.
 
 use super::chaos::Chaos;
-use super::dice::Dice;
 use super::perturbation::Perturbation;
+use super::rng::FaultRng;
 use crate::format::FaultFamily;
-use crate::reader::resolved::Ron;
+use crate::reader::resolved::RonValue;
 
 impl Chaos {
-    /// The same kind of fault strikes again and again, each time after some more events of one kind, while messages take about as long as
-    /// timers run. None if there is nothing that can come again.
-    pub(super) fn storm(&self, dice: &mut Dice) -> Option<Perturbation> {
-        let known = [
+    /// Generates a storm: a fault that fires after every few events of one kind, usually with latencies close to the
+    /// timer durations.
+    ///
+    /// Returns `None` if no repeatable fault family is enabled or no event can serve as a trigger.
+    pub(super) fn storm(&self, rng: &mut FaultRng) -> Option<Perturbation> {
+        let repeatable = [
             ("Crash", FaultFamily::Restarts),
             ("Pause", FaultFamily::Pauses),
             ("Isolate", FaultFamily::Partitions),
         ];
-        let faults = known
+        let faults = repeatable
             .iter()
             .filter(|(_, family)| self.families.contains(family));
         let faults: Vec<&str> = faults.map(|(name, _)| *name).collect();
-        if faults.is_empty() || self.marks.len() + self.usual.len() == 0 {
+        if faults.is_empty() || self.marks.len() + self.baseline_kinds.len() == 0 {
             return None;
         }
-        let mut trouble = Perturbation::default();
-        self.series(&faults, dice, &mut trouble);
-        // Who forgets something is one thing, and who does not hear of it another.
-        if dice.below(4) == 0 {
-            self.series(&faults, dice, &mut trouble);
+        let mut perturbation = Perturbation::default();
+        self.add_fault_series(&faults, rng, &mut perturbation);
+        // Some bugs need two kinds of fault, such as one node losing state while another misses a message.
+        if rng.below(4) == 0 {
+            self.add_fault_series(&faults, rng, &mut perturbation);
         }
-        if self.families.contains(&FaultFamily::Delays) && dice.below(8) > 0 {
-            self.delay_all(dice, &mut trouble);
+        if self.families.contains(&FaultFamily::Delays) && rng.below(8) > 0 {
+            self.delay_all(rng, &mut perturbation);
         }
-        if self.may_double && self.families.contains(&FaultFamily::Losses) && dice.below(4) == 0 {
-            let chance = format!("0.{}", 1 + dice.below(5));
-            trouble.network.push(("duplicate", Ron::Leaf(chance)));
+        if self.may_duplicate && self.families.contains(&FaultFamily::Losses) && rng.below(4) == 0 {
+            let chance = format!("0.{}", 1 + rng.below(5));
+            perturbation
+                .network
+                .push(("duplicate", RonValue::Leaf(chance)));
         }
-        if self.families.contains(&FaultFamily::Latecomers) && dice.below(6) == 0 {
-            self.latecomer(dice, &mut trouble);
+        if self.families.contains(&FaultFamily::Latecomers) && rng.below(6) == 0 {
+            self.delay_message(rng, &mut perturbation);
         }
-        Some(trouble)
+        Some(perturbation)
     }
 
-    /// A fault that strikes after some events of one kind, and again after so many more.
-    fn series(&self, faults: &[&str], dice: &mut Dice, trouble: &mut Perturbation) {
-        let fault = *dice.one_of(faults);
-        let event = dice.below((self.marks.len() + self.usual.len()) as u64);
+    /// Adds a series of identical faults, triggered at evenly spaced counts of one kind of event.
+    fn add_fault_series(
+        &self,
+        faults: &[&str],
+        rng: &mut FaultRng,
+        perturbation: &mut Perturbation,
+    ) {
+        let fault = *rng.choose(faults);
+        let event = rng.below((self.marks.len() + self.baseline_kinds.len()) as u64);
         let event = usize::try_from(event).unwrap_or(0);
-        let (first, times) = (1 + dice.below(4), 4 + dice.below(10));
-        // After each of them, or after every few.
-        let step = match dice.below(4) == 0 {
+        let (first, times) = (1 + rng.below(4), 4 + rng.below(10));
+        // Fire after every event, or after every few events.
+        let step = match rng.below(4) == 0 {
             true => 1,
-            false => 1 + dice.below(6),
+            false => 1 + rng.below(6),
         };
-        // Who comes back soon has forgotten something, and who stays away is missed.
-        let long = match fault == "Crash" && dice.below(2) == 0 {
-            true => self.bound,
-            false => self.long(dice),
+        // A short crash tests the loss of volatile state. A long one tests the absence of the node.
+        let duration = match fault == "Crash" && rng.below(2) == 0 {
+            true => self.latency_bound,
+            false => self.random_duration(rng),
         };
-        // Whoever has done something last, as who leads, or anybody.
-        let aim = match fault == "Isolate" && dice.below(2) == 0 {
-            true => self.marks.get(dice.place(&self.marks)),
+        // Isolate either the node that last recorded a mark, such as the leader, or a random node.
+        let target_mark = match fault == "Isolate" && rng.below(2) == 0 {
+            true => self.marks.get(rng.index(&self.marks)),
             false => None,
         };
         for time in 0..times {
@@ -67,18 +77,18 @@ impl Chaos {
             let when = match self.marks.get(event) {
                 Some(mark) => format!("Mark(\"{mark}\", {count})"),
                 None => {
-                    let kind = self.usual[event - self.marks.len()];
+                    let kind = self.baseline_kinds[event - self.marks.len()];
                     format!("AfterRecv(\"{kind}\", {count})")
                 }
             };
-            // An event of any node isolates one; it stops the node at which it happens.
-            let node = match (fault, aim) {
+            // An event on any node can trigger an isolation. A crash or pause targets the node where the event occurs.
+            let node = match (fault, target_mark) {
                 ("Isolate", Some(mark)) => format!("Marked(\"{mark}\")"),
-                ("Isolate", None) => dice.below(self.nodes.into()).to_string(),
+                ("Isolate", None) => rng.below(self.nodes.into()).to_string(),
                 _ => "All".to_owned(),
             };
-            let fault = format!("{fault}(node: {node}, when: {when}, for: \"{long}\")");
-            trouble.faults.push(fault);
+            let fault = format!("{fault}(node: {node}, when: {when}, for: \"{duration}\")");
+            perturbation.faults.push(fault);
         }
     }
 }

@@ -1,25 +1,25 @@
-//! Runs that show what a sweep has found: of each point one that passed and one that did not, kept as scenarios.
+//! Example runs of a sweep. For each point, one passing and one non-passing run are saved as scenario files.
 
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use super::plan::Plan;
-use super::points::{Point, points};
-use super::row::Row;
-use crate::folder::{at, put};
-use crate::format::{Entry, Sources};
+use super::points::{SweepPoint, points};
+use super::row::RunRow;
+use crate::format::{RegistryEntry, Sources};
+use crate::run_directory::{at, put};
 
-/// Nobody looks at more points one by one.
+/// Maximum number of points for which examples are saved.
 const POINTS_MAX: usize = 100;
 
-/// Beside the examples: the files that they name.
+/// Subdirectory for the files that the examples reference.
 const FILES: &str = "files";
 
-impl<'r> Point<'r> {
-    /// The first of its runs that passed, and the first that did not.
+impl<'r> SweepPoint<'r> {
+    /// Returns the first passing run and the first non-passing run.
     #[must_use]
-    pub fn examples(&self) -> [Option<&'r Row>; 2] {
+    pub fn examples(&self) -> [Option<&'r RunRow>; 2] {
         [true, false].map(|passed| {
             let mut rows = self.rows.iter().copied();
             rows.find(|row| (row.get("verdict").as_deref() == Some("pass")) == passed)
@@ -27,27 +27,27 @@ impl<'r> Point<'r> {
     }
 }
 
-/// Where the example of this id is kept in the folder of its sweep, if it is.
+/// Returns the path of the example for run `id` in a sweep directory. The file may not exist.
 #[must_use]
-pub fn example(folder: &Path, id: &str) -> PathBuf {
-    folder.join("examples").join(format!("{id}.ron"))
+pub fn example_path(directory: &Path, id: &str) -> PathBuf {
+    directory.join("examples").join(format!("{id}.ron"))
 }
 
-/// Keeps the examples of the first hundred points of a sweep in its folder.
+/// Saves the examples of the first 100 points in the sweep directory.
 ///
 /// # Errors
-/// Those of the file system; the path is in the text.
-pub fn keep_examples(
-    folder: &Path,
+/// Returns any I/O error, with the path in its message.
+pub fn save_examples(
+    directory: &Path,
     sources: &Sources,
     plan: &Plan,
-    registry: &[&dyn Entry],
-    rows: &[Row],
+    registry: &[&dyn RegistryEntry],
+    rows: &[RunRow],
 ) -> io::Result<()> {
     for point in points(rows).iter().take(POINTS_MAX) {
         for row in point.examples().into_iter().flatten() {
             let id = row.id();
-            let path = example(folder, &id);
+            let path = example_path(directory, &id);
             let Some(run) = plan.runs.iter().find(|run| run.id == id) else {
                 continue;
             };
@@ -57,59 +57,59 @@ pub fn keep_examples(
             let scenario = plan
                 .scenario(sources, run, registry)
                 .map_err(io::Error::other)?;
-            // A shard is moved, and what it names with it.
-            let (text, files) = scenario.with_its_files(sources)?;
+            // Save the referenced files too, because the shard directory may be moved.
+            let (text, files) = scenario.resolved_with_files(sources)?;
             for (name, bytes) in files {
-                put_once(&path.with_file_name(name), &bytes)?;
+                write_if_absent(&path.with_file_name(name), &bytes)?;
             }
-            put_once(&path, text.as_bytes())?;
+            write_if_absent(&path, text.as_bytes())?;
         }
     }
     Ok(())
 }
 
-/// Brings the examples of a merged sweep into its folder from those of its parts, as far as these have kept some.
+/// Copies the available examples from the shard directories into the directory of the merged sweep.
 ///
 /// # Errors
-/// Those of the file system; the path is in the text.
+/// Returns any I/O error, with the path in its message.
 #[expect(
     clippy::disallowed_methods,
     reason = "files are copied by their names, in whatever order"
 )]
-pub fn carry_examples(folder: &Path, parts: &[PathBuf], rows: &[Row]) -> io::Result<()> {
-    let others = || parts.iter().filter(|part| part.as_path() != folder);
+pub fn copy_examples(directory: &Path, parts: &[PathBuf], rows: &[RunRow]) -> io::Result<()> {
+    let others = || parts.iter().filter(|part| part.as_path() != directory);
     for point in points(rows).iter().take(POINTS_MAX) {
         for row in point.examples().into_iter().flatten() {
             let id = row.id();
-            let mut kept = others().map(|part| example(part, &id));
+            let mut kept = others().map(|part| example_path(part, &id));
             if let Some(from) = kept.find(|path| path.exists()) {
-                carry(&from, &example(folder, &id))?;
+                copy_if_absent(&from, &example_path(directory, &id))?;
             }
         }
     }
-    let files = |folder: &Path| example(folder, "").with_file_name(FILES);
+    let files = |directory: &Path| example_path(directory, "").with_file_name(FILES);
     for part in others().filter(|part| files(part).is_dir()) {
         let from = files(part);
         for entry in fs::read_dir(&from).map_err(|error| at(&from, &error))? {
             let entry = entry.map_err(|error| at(&from, &error))?;
-            carry(&entry.path(), &files(folder).join(entry.file_name()))?;
+            copy_if_absent(&entry.path(), &files(directory).join(entry.file_name()))?;
         }
     }
     Ok(())
 }
 
-fn carry(from: &Path, to: &Path) -> io::Result<()> {
+fn copy_if_absent(from: &Path, to: &Path) -> io::Result<()> {
     let bytes = fs::read(from).map_err(|error| at(from, &error))?;
-    put_once(to, &bytes)
+    write_if_absent(to, &bytes)
 }
 
-/// Writes a file with its folder, if it is not there.
-fn put_once(path: &Path, bytes: &[u8]) -> io::Result<()> {
+/// Writes a file unless it exists, creating its parent directories.
+fn write_if_absent(path: &Path, bytes: &[u8]) -> io::Result<()> {
     if path.exists() {
         return Ok(());
     }
-    if let Some(inside) = path.parent() {
-        fs::create_dir_all(inside).map_err(|error| at(inside, &error))?;
+    if let Some(parent) = path.parent() {
+        fs::create_dir_all(parent).map_err(|error| at(parent, &error))?;
     }
     put(path, bytes)
 }

@@ -1,54 +1,60 @@
-//! Carries out runs on several cores, and hands over what came of them in the order of the plan.
+//! Executes runs in parallel and reports their results in plan order.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use super::plan::{Plan, Planned};
-use super::row::Row;
-use crate::format::{Entry, Sources};
+use super::plan::{Plan, PlannedRun};
+use super::row::RunRow;
+use crate::format::{RegistryEntry, Sources};
 use crate::pool::in_order;
 use crate::run::Replications;
 
-/// Carries out the runs at these places of the plan, at most `jobs` at a time. `take` gets their rows in the order of
-/// `places`, never in that of completion, and may end it; what has begun then is finished and forgotten.
+/// Executes the runs at the given plan indices, at most `jobs` at a time. `on_row` receives the rows in the order of
+/// `indices`, regardless of completion order. If it breaks, runs in progress finish and their results are discarded.
 ///
 /// # Errors
-/// If a run could not be read, what is wrong with it, for people.
+/// Returns the rendered diagnostics if the scenario of a run is invalid.
 pub fn execute(
     sources: &Sources,
     plan: &Plan,
-    registry: &[&dyn Entry],
-    places: &[usize],
+    registry: &[&dyn RegistryEntry],
+    indices: &[usize],
     jobs: usize,
-    take: &mut dyn FnMut(Row) -> ControlFlow<()>,
+    on_row: &mut dyn FnMut(RunRow) -> ControlFlow<()>,
 ) -> Result<(), String> {
-    let mut ended = Ok(());
+    let mut outcome = Ok(());
     let worker = || {
-        // Runs of a point differ in their seeds: what else there is to read is read once.
-        let mut last: Option<(&Planned, Replications)> = None;
+        // The runs of a point differ only in their seed, so reuse the resolved scenario.
+        let mut last: Option<(&PlannedRun, Replications)> = None;
         let mut names = Arc::default();
-        move |turn: u64| {
-            let place = usize::try_from(turn).ok().and_then(|turn| places.get(turn));
-            let planned = &plan.runs[*place.expect("a place a turn")];
-            let like =
-                |other: &Planned| (other.point, other.variant) == (planned.point, planned.variant);
-            let again = last.take().filter(|(other, _)| like(other));
-            let mut replications = match again.and_then(|(_, last)| last.with_seed(planned.seed)) {
+        move |job_index: u64| {
+            let index = usize::try_from(job_index)
+                .ok()
+                .and_then(|job_index| indices.get(job_index));
+            let planned = &plan.runs[*index.expect("the job index is in range")];
+            let same_point_and_variant = |other: &PlannedRun| {
+                (other.point, other.variant) == (planned.point, planned.variant)
+            };
+            let cached = last
+                .take()
+                .filter(|(other, _)| same_point_and_variant(other));
+            let mut replications = match cached.and_then(|(_, last)| last.with_seed(planned.seed)) {
                 Some(replications) => replications,
                 None => Replications::of(plan.scenario(sources, planned, registry)?),
             };
             let run = replications.run();
-            let row = Row::of(planned, replications.scenario(), &run, plan.theory(planned));
+            let row =
+                RunRow::from_run(planned, replications.scenario(), &run, plan.theory(planned));
             last = Some((planned, replications));
-            Ok(row.sharing(&mut names))
+            Ok(row.share_names(&mut names))
         }
     };
-    in_order(places.len() as u64, jobs, worker, |done| match done {
-        Ok(row) => take(row),
+    in_order(indices.len() as u64, jobs, worker, |done| match done {
+        Ok(row) => on_row(row),
         Err(error) => {
-            ended = Err(error);
+            outcome = Err(error);
             ControlFlow::Break(())
         }
     });
-    ended
+    outcome
 }

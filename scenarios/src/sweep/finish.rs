@@ -1,4 +1,4 @@
-//! The files of a sweep whose runs are all there.
+//! Writes the output files of a completed sweep.
 
 use std::fs;
 use std::io;
@@ -7,49 +7,51 @@ use std::path::Path;
 use serde_json::{Map, Value, json};
 use stats::{Mean, percentile};
 
-use super::judge::{Judged, judge};
-use super::plan::Description;
-use super::points::{Point, points};
-use super::row::{FIRST, Row, THEORY, UNDECIDED, UNREACHED, VERDICT, VIOLATED, decimal};
-use super::shard_file::Merged;
-use super::unmet::Tally;
-use crate::folder::{self, at};
+use super::assertions::{SweepAssertionResult, evaluate_assertions};
+use super::plan::SweepDescription;
+use super::points::{SweepPoint, points};
+use super::row::{
+    INCONCLUSIVE, LEADING_COLUMNS, RunRow, THEORY_PREFIX, UNREACHED, VERDICT, VIOLATED, decimal,
+};
+use super::shard_file::MergedSweep;
+use super::unmet::VerdictCounts;
+use crate::run_directory::{self, at};
 
-/// What a finished sweep says.
+/// The results of a completed sweep.
 #[derive(Clone, Debug)]
-pub struct Finished {
-    /// What became of its expectations.
-    pub judged: Vec<Judged>,
-    /// The document `sweep.json`.
+pub struct SweepResults {
+    /// Results of the sweep assertions.
+    pub assertions: Vec<SweepAssertionResult>,
+    /// Contents of `sweep.json`.
     pub document: Value,
 }
 
-/// Judges the sweep and writes `runs.jsonl`, `runs.csv`, `points.csv` and `sweep.json` into `folder`.
+/// Evaluates the sweep assertions and writes `runs.jsonl`, `runs.csv`, `points.csv` and `sweep.json` to `directory`.
 ///
 /// # Errors
-/// Those of the file system; the path is in the text.
-pub fn finish(folder: &Path, merged: &Merged) -> io::Result<Finished> {
-    let Merged {
+/// Returns any I/O error, with the path in its message.
+pub fn finish(directory: &Path, merged: &MergedSweep) -> io::Result<SweepResults> {
+    let MergedSweep {
         description,
         builds,
         rows,
         ..
     } = merged;
-    let judged = judge(description, rows);
+    let assertions = evaluate_assertions(description, rows);
     let columns = columns(rows);
     let (mut lines, mut table) = (String::new(), csv(columns.iter()));
     for row in rows {
-        let row = row.under(&columns);
+        let row = row.project(&columns);
         lines.push_str(&row.line());
         lines.push('\n');
         table.push_str(&csv(row.values()));
     }
-    fs::create_dir_all(folder).map_err(|error| at(folder, &error))?;
-    put(&folder.join("runs.jsonl"), &lines)?;
-    put(&folder.join("runs.csv"), &table)?;
-    put(&folder.join("points.csv"), &summary(rows, &columns))?;
-    let expect = judged.iter().map(|one| {
-        json!({ "text": one.text, "verdict": one.verdict.word(), "said": one.said, "fits": one.fits })
+    fs::create_dir_all(directory).map_err(|error| at(directory, &error))?;
+    put(&directory.join("runs.jsonl"), &lines)?;
+    put(&directory.join("runs.csv"), &table)?;
+    put(&directory.join("points.csv"), &points_csv(rows, &columns))?;
+    let expect = assertions.iter().map(|one| {
+        json!({ "text": one.text, "verdict": one.verdict.as_str(), "said": one.detail, "fits": one.fits })
     });
     let expect: Vec<Value> = expect.collect();
     let mut document = serde_json::to_value(description).map_err(io::Error::other)?;
@@ -57,14 +59,17 @@ pub fn finish(folder: &Path, merged: &Merged) -> io::Result<Finished> {
     document["builds"] = Value::from(builds.clone());
     let mut text = serde_json::to_string_pretty(&document).map_err(io::Error::other)?;
     text.push('\n');
-    put(&folder.join("sweep.json"), &text)?;
-    Ok(Finished { judged, document })
+    put(&directory.join("sweep.json"), &text)?;
+    Ok(SweepResults {
+        assertions,
+        document,
+    })
 }
 
-/// The columns of all rows: those of the variants may differ in what they measure.
-fn columns(rows: &[Row]) -> Vec<&str> {
+/// Returns the union of the columns of all rows. Variants may measure different metrics.
+fn columns(rows: &[RunRow]) -> Vec<&str> {
     let (mut params, mut others): (Vec<&str>, Vec<&str>) = (Vec::new(), Vec::new());
-    for alike in rows.chunk_by(Row::is_like) {
+    for alike in rows.chunk_by(RunRow::has_same_columns) {
         let (its_params, its_others) = alike[0].sections();
         for (all, its) in [(&mut params, its_params), (&mut others, its_others)] {
             for name in its {
@@ -76,8 +81,8 @@ fn columns(rows: &[Row]) -> Vec<&str> {
     }
     let (theory, others): (Vec<&str>, Vec<&str>) = others
         .into_iter()
-        .partition(|name| name.starts_with(THEORY));
-    FIRST
+        .partition(|name| name.starts_with(THEORY_PREFIX));
+    LEADING_COLUMNS
         .into_iter()
         .chain(params)
         .chain(others)
@@ -85,22 +90,24 @@ fn columns(rows: &[Row]) -> Vec<&str> {
         .collect()
 }
 
-/// The columns of parameters, and those of metrics.
+/// Returns the parameter columns and the metric columns.
 fn sections<'r>(columns: &[&'r str]) -> (Vec<&'r str>, Vec<&'r str>) {
     let verdict = columns.iter().position(|name| *name == VERDICT);
     let (params, measured) = columns.split_at(verdict.unwrap_or(columns.len()));
     let is_metric = |name: &&&str| {
-        ![VERDICT, UNREACHED, VIOLATED, UNDECIDED].contains(*name) && !name.starts_with(THEORY)
+        ![VERDICT, UNREACHED, VIOLATED, INCONCLUSIVE].contains(*name)
+            && !name.starts_with(THEORY_PREFIX)
     };
     let metrics = measured.iter().filter(is_metric).copied().collect();
-    (params[FIRST.len()..].to_vec(), metrics)
+    (params[LEADING_COLUMNS.len()..].to_vec(), metrics)
 }
 
-/// What came of each point, as JSON: how its runs ended, what broke and in which of them, and the means of the metrics.
+/// Returns a JSON summary of each point: verdict counts, unmet assertions with their seeds, and the mean of each
+/// metric.
 #[must_use]
-pub fn results(description: &Description, rows: &[Row]) -> Value {
+pub fn results(description: &SweepDescription, rows: &[RunRow]) -> Value {
     let (_, metrics) = sections(&columns(rows));
-    let of_point = |point: &Point<'_>| {
+    let of_point = |point: &SweepPoint<'_>| {
         let row = point.rows[0];
         let axes = description.axes.iter().map(|axis| {
             let text = row.param(&axis.name).and_then(|column| row.json(column));
@@ -114,17 +121,17 @@ pub fn results(description: &Description, rows: &[Row]) -> Value {
         let unmet = point.unmet().into_iter().map(|one| {
             let seeds = one.rows.iter().filter_map(|row| row.json("seed"));
             let seeds: Vec<Value> = seeds.filter_map(|seed| seed.parse().ok()).collect();
-            let verdict = if one.is_certain {
+            let verdict = if one.is_violation {
                 "violated"
             } else {
                 "undecided"
             };
-            json!({ "expect": one.what, "verdict": verdict, "seeds": seeds })
+            json!({ "expect": one.subject, "verdict": verdict, "seeds": seeds })
         });
-        let Tally {
+        let VerdictCounts {
             passed,
             failed,
-            undecided,
+            inconclusive,
         } = point.tally();
         json!({
             "variant": point.variant(),
@@ -132,7 +139,7 @@ pub fn results(description: &Description, rows: &[Row]) -> Value {
             "runs": point.rows.len(),
             "passed": passed,
             "failed": failed,
-            "undecided": undecided,
+            "undecided": inconclusive,
             "not_held": unmet.collect::<Vec<_>>(),
             "means": Map::from_iter(means),
         })
@@ -140,8 +147,8 @@ pub fn results(description: &Description, rows: &[Row]) -> Value {
     points(rows).iter().map(of_point).collect()
 }
 
-/// Statistics over the runs of each point, a line for each metric: `points.csv`.
-fn summary(rows: &[Row], columns: &[&str]) -> String {
+/// Builds `points.csv`, which has one line of statistics per point and metric.
+fn points_csv(rows: &[RunRow], columns: &[&str]) -> String {
     let (params, metrics) = sections(columns);
     let first = ["point", "variant", "protocol"];
     let last = [
@@ -166,13 +173,13 @@ fn summary(rows: &[Row], columns: &[&str]) -> String {
     for point in points(rows) {
         let named = first.iter().chain(&params);
         let tally = point.tally();
-        let counts = [tally.passed, tally.failed, tally.undecided];
+        let counts = [tally.passed, tally.failed, tally.inconclusive];
         let here: Vec<String> = named
             .map(|name| point.rows[0].get(name).unwrap_or_default())
             .chain(counts.map(|count| count.to_string()))
             .collect();
         for (metric, samples) in metrics.iter().zip(point.columns(&metrics)) {
-            let Some(line) = figures(&point, metric, samples) else {
+            let Some(line) = statistics_cells(&point, metric, samples) else {
                 continue;
             };
             table.push_str(&csv(here.iter().cloned().chain(line)));
@@ -181,22 +188,26 @@ fn summary(rows: &[Row], columns: &[&str]) -> String {
     table
 }
 
-/// One line of `points.csv` from the metric on; `None` if no run has a number.
-fn figures(point: &Point<'_>, metric: &str, mut samples: Vec<f64>) -> Option<Vec<String>> {
+/// Returns the cells of one `points.csv` line, starting at the `metric` column. Returns `None` if there are no samples.
+fn statistics_cells(
+    point: &SweepPoint<'_>,
+    metric: &str,
+    mut samples: Vec<f64>,
+) -> Option<Vec<String>> {
     let mean = Mean::of(&samples)?;
-    // Once, not for each percentile.
+    // Sort once instead of once per percentile.
     samples.sort_by(f64::total_cmp);
     let (low, high) = mean.interval.unzip();
     let ranks = [0, 500, 900, 990, 1000].map(|thousandths| percentile(&samples, thousandths));
-    let theory = point.rows[0].number(&format!("{THEORY}{metric}"));
-    let figures = [Some(mean.value), low, high, mean.deviation];
+    let theory = point.rows[0].number(&format!("{THEORY_PREFIX}{metric}"));
+    let figures = [Some(mean.value), low, high, mean.std_dev];
     let figures = figures.into_iter().chain(ranks).chain([theory]);
     let mut line = vec![metric.to_owned(), samples.len().to_string()];
-    line.extend(figures.map(|figure| figure.map_or(String::new(), decimal)));
+    line.extend(figures.map(|statistic| statistic.map_or(String::new(), decimal)));
     Some(line)
 }
 
-/// A line of CSV (RFC 4180).
+/// Formats one CSV line (RFC 4180).
 fn csv(cells: impl Iterator<Item = impl AsRef<str>>) -> String {
     let mut line = String::with_capacity(256);
     for cell in cells {
@@ -213,5 +224,5 @@ fn csv(cells: impl Iterator<Item = impl AsRef<str>>) -> String {
 }
 
 fn put(path: &Path, text: &str) -> io::Result<()> {
-    folder::put(path, text.as_bytes())
+    run_directory::put(path, text.as_bytes())
 }

@@ -1,4 +1,4 @@
-//! Sweeps: every point of a grid of parameters, so many runs each, on one core or on many computers.
+//! Parameter sweeps: runs every point of a parameter grid with several seeds, on one core or across many machines.
 //!
 //! ```text
 //! file ──plan──▶ Plan: runs in order, each with its id ──execute──▶ rows ──ShardFile──▶ part-<i>-of-<n>.jsonl
@@ -6,34 +6,37 @@
 //!                           runs.jsonl, runs.csv, sweep.json ◀──judge, finish── all rows, in the order of the plan
 //! ```
 //!
-//! **The law:** what is merged is the same, byte for byte, for any number of shards, any order, any kill and retry. It holds
-//! because each piece is a function of its inputs: the id of a run is a hash of all that the run depends on, its seed follows
-//! from the point and the number of the repetition alone, a part is only appended to, and everything behind the parts is
-//! made from their rows.
+//! **Invariant:** the merged output is byte-identical for any number of shards, any execution order, and any sequence
+//! of kills and retries. This holds because every stage is a pure function of its inputs. A run ID is a hash of
+//! everything the run depends on. A run's seed is derived from the base seed, the point and the replicate number. Shard
+//! files are append-only, and all later output is computed from their rows.
 //!
-//! A run also depends on the program. No id says so, as folders keep their names when it is compiled anew; so each row in a
-//! part names the build that made it, and a sweep that goes on takes only those of its own.
+//! Results also depend on the executable. Run IDs do not include it, so that directory names survive a rebuild.
+//! Instead, each row in a shard file records the build that produced it, and a resumed sweep reuses only rows from the
+//! current build.
 
+mod assertions;
 mod examples;
 mod execute;
 mod finish;
-mod judge;
+mod packed_strings;
 mod plan;
 mod points;
 mod row;
 mod shard;
 mod shard_file;
-mod texts;
 mod theory;
 mod unmet;
 
-pub use examples::{carry_examples, example, keep_examples};
+pub use assertions::{SweepAssertionResult, SweepVerdict, column, evaluate_assertions, fitted};
+pub use examples::{copy_examples, example_path, save_examples};
 pub use execute::execute;
-pub use finish::{Finished, finish, results};
-pub use judge::{Judged, SentenceVerdict, column, fitted, judge};
-pub use plan::{Axis, Description, Plan, Planned, Theory, folder, plan};
-pub use points::{Point, points};
-pub use row::Row;
+pub use finish::{SweepResults, finish, results};
+pub use plan::{Axis, Plan, PlannedRun, SweepDescription, Theory, folder, plan};
+pub use points::{SweepPoint, points};
+pub use row::RunRow;
 pub use shard::Shard;
-pub use shard_file::{Builds, Conflict, Contents, Done, Merged, ShardFile, merge, read};
-pub use unmet::{Tally, Unmet};
+pub use shard_file::{
+    Builds, CompletedRuns, MergedSweep, ShardContents, ShardError, ShardFile, merge, read,
+};
+pub use unmet::{UnmetAssertion, VerdictCounts};

@@ -1,22 +1,22 @@
-//! From a file to the list of runs: anyone who reads the same file under the same overrides gets the same list.
+//! Expands a scenario file into a list of runs. The same file and overrides always produce the same list.
 
 mod description;
 
 use std::path::PathBuf;
 
-use sim_core::kernel::canonical::Fold;
+use sim_core::kernel::canonical::StableHasher;
 use sim_core::trace::MODEL_VERSION;
 
 use super::theory;
 use crate::format::{
-    self, Entry, Overrides, Problem, Reading, Scenario, Seeds, Severity, SourceId, Sources, Sweep,
-    Trace, Value, is_meant, read,
+    self, Diagnostic, Overrides, ReadResult, RegistryEntry, Scenario, Severity, SourceId, Sources,
+    Sweep, SweepSeeds, TraceLevel, Value, includes_point, read,
 };
 use crate::metrics;
 use description::describe;
-pub use description::{Axis, Description, Theory};
+pub use description::{Axis, SweepDescription, Theory};
 
-/// More points are taken for a mistake.
+/// Maximum number of points. A larger grid is assumed to be a user error.
 const POINTS_MAX: usize = 1_000_000;
 
 /// Maximum number of runs. The plan holds all of them in memory, at about 100 bytes each.
@@ -25,78 +25,81 @@ const RUNS_MAX: usize = 10_000_000;
 /// Maximum memory for the axis names and values of all points, in bytes.
 const GRID_BYTES_MAX: usize = 1 << 30;
 
-/// A run of the plan.
+/// One run in a sweep plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Planned {
-    /// A hash of all that it depends on, in hexadecimal.
+pub struct PlannedRun {
+    /// Hash of all inputs of the run, in hexadecimal.
     pub id: String,
-    /// Its point, from 0.
+    /// Zero-based index of the grid point.
     pub point: usize,
-    /// Which run of the point, from 0.
+    /// Zero-based replicate number within the point.
     pub replicate: u32,
-    /// Its seed.
+    /// Random seed of the run.
     pub seed: u64,
-    /// Its variant, as a place among those of the description.
+    /// Index into the description's list of variants.
     pub variant: usize,
 }
 
-/// A sweep that can be run.
+/// A validated sweep, expanded into its runs.
 #[derive(Debug)]
 pub struct Plan {
-    /// What it is.
-    pub description: Description,
-    /// The runs: by points, then variants, then repetitions.
-    pub runs: Vec<Planned>,
-    /// The values of each point, as texts.
+    /// Sweep metadata.
+    pub description: SweepDescription,
+    /// The runs, ordered by point, then variant, then replicate.
+    pub runs: Vec<PlannedRun>,
+    /// Axis names and values of each point, as strings.
     pub points: Vec<Vec<(String, String)>>,
     /// Warnings about the file.
-    pub warnings: Vec<Problem>,
+    pub warnings: Vec<Diagnostic>,
     file: SourceId,
     overrides: Overrides,
-    settings: Vec<Vec<Setting>>,
+    settings: Vec<Vec<AxisOverride>>,
     variants: Vec<Option<SourceId>>,
     measure: Vec<String>,
     theory: Vec<Vec<(String, Option<f64>)>>,
 }
 
-/// What sets an axis to a value.
+/// An override that sets one axis to one value.
 #[derive(Clone, Copy, Debug)]
-struct Setting {
+struct AxisOverride {
     source: SourceId,
     is_field: bool,
 }
 
-/// The place of a sweep below the folder of all runs: `eager/sweep-77c0aa`.
+/// Returns the sweep's directory relative to the runs root, for example `eager/sweep-77c0aa`.
 #[must_use]
-pub fn folder(description: &Description) -> PathBuf {
+pub fn folder(description: &SweepDescription) -> PathBuf {
     let hash = description.scenario_hash.get(..6).unwrap_or_default();
     format!("{}/sweep-{hash}", description.scenario).into()
 }
 
-/// Makes the plan of a file. `variants` are names, none for the scenario itself; the values of points become sources.
+/// Builds the sweep plan for a scenario file. `variants` lists variant names, where `None` is the base scenario. The
+/// axis overrides are added to `sources`.
 ///
 /// # Errors
-/// All that is wrong with the file, or with one of its points.
+/// Returns the diagnostics if the file or one of its points is invalid.
 pub fn plan(
     sources: &mut Sources,
     file: SourceId,
     overrides: &Overrides,
     variants: &[Option<String>],
-    registry: &[&dyn Entry],
-) -> Result<Plan, Vec<Problem>> {
+    registry: &[&dyn RegistryEntry],
+) -> Result<Plan, Vec<Diagnostic>> {
     let base = Overrides {
         variant: None,
         ..overrides.clone()
     };
-    let Reading {
-        scenario, problems, ..
+    let ReadResult {
+        scenario,
+        diagnostics,
+        ..
     } = read(sources, file, &base, registry);
     let Some(mut scenario) = scenario else {
-        return Err(problems);
+        return Err(diagnostics);
     };
-    measure_too(sources, overrides, &mut scenario)?;
-    // A parameter that is set by itself is not varied.
-    let set = |axis: &format::Axis| {
+    add_requested_metrics(sources, overrides, &mut scenario)?;
+    // A parameter with an explicit override is not swept.
+    let set = |axis: &format::SweepAxis| {
         let names = overrides.params.iter().map(|id| sources.text(*id));
         names
             .filter_map(|text| text.split_once('='))
@@ -111,10 +114,12 @@ pub fn plan(
         .saturating_mul(seeds);
     if runs > RUNS_MAX {
         let axis = scenario.sweep.axes.first();
-        let place = axis.map_or(sources.whole(file), |axis| axis.place);
+        let place = axis.map_or(sources.whole(file), |axis| axis.span);
         let title = format!("this sweep has {runs} runs, and the limit is {RUNS_MAX}");
-        let problem = Problem::error(format::Code::S140, place, title);
-        return Err(vec![problem.label("use fewer values, variants or seeds")]);
+        let diagnostic = Diagnostic::error(format::Code::S140, place, title);
+        return Err(vec![
+            diagnostic.label("use fewer values, variants or seeds"),
+        ]);
     }
     let names = variants.iter().map(|name| name.clone().unwrap_or_default());
     let names: Vec<String> = names.collect();
@@ -122,7 +127,7 @@ pub fn plan(
         description: describe(&scenario, names, points.len()),
         runs: Vec::new(),
         points,
-        warnings: problems,
+        warnings: diagnostics,
         file,
         overrides: base,
         settings,
@@ -130,19 +135,19 @@ pub fn plan(
             .iter()
             .map(|name| Some(sources.add("--variant", name.as_ref()?.as_str())))
             .collect(),
-        measure: measured(&scenario),
+        measure: measured_metrics(&scenario),
         theory: Vec::new(),
     };
-    plan.fill(sources, &scenario, registry)?;
+    plan.expand_runs(sources, &scenario, registry)?;
     Ok(plan)
 }
 
-/// Adds the metrics that were asked for besides those of the file.
-fn measure_too(
+/// Adds the metrics requested in `overrides` to those listed in the file.
+fn add_requested_metrics(
     sources: &Sources,
     overrides: &Overrides,
     scenario: &mut Scenario,
-) -> Result<(), Vec<Problem>> {
+) -> Result<(), Vec<Diagnostic>> {
     let known = metrics::all(scenario.protocol.metrics());
     let known: Vec<&str> = known.map(|about| about.name).collect();
     let mut unknown = Vec::new();
@@ -152,15 +157,15 @@ fn measure_too(
             scenario.sweep.measure.push(name.to_owned());
             continue;
         }
-        let place = format::Place {
+        let place = format::SourceSpan {
             source: *id,
             start: 0,
             end: name.len(),
         };
-        let title = format!("`{name}` is no metric");
-        let problem = Problem::error(format::Code::S130, place, title);
+        let title = format!("unknown metric `{name}`");
+        let diagnostic = Diagnostic::error(format::Code::S130, place, title);
         unknown.push(
-            problem
+            diagnostic
                 .label("unknown")
                 .note(format!("metrics: {}", known.join(", "))),
         );
@@ -172,40 +177,48 @@ fn measure_too(
     }
 }
 
-/// What is measured in every run, whether or not a sentence asks for it there.
-fn measured(scenario: &Scenario) -> Vec<String> {
-    let asked = scenario
+/// Returns the metrics to collect in every run, even at points where no assertion uses them.
+fn measured_metrics(scenario: &Scenario) -> Vec<String> {
+    let sweep_assertion_metrics = scenario
         .sweep
         .expect
         .iter()
-        .map(|ask| ask.metric().name.clone());
+        .map(|assertion| assertion.metric().name.clone());
     let expected = scenario
         .expect
         .iter()
-        .filter_map(|one| one.sentence.metric().map(str::to_owned));
-    let said = scenario.sweep.theory.iter().map(|said| said.metric.clone());
+        .filter_map(|one| one.kind.metric().map(str::to_owned));
+    let prediction = scenario
+        .sweep
+        .theory
+        .iter()
+        .map(|prediction| prediction.metric.clone());
     let named = scenario.sweep.measure.iter().cloned();
-    asked.chain(expected).chain(said).chain(named).collect()
+    sweep_assertion_metrics
+        .chain(expected)
+        .chain(prediction)
+        .chain(named)
+        .collect()
 }
 
-type Grid = (Vec<Vec<Setting>>, Vec<Vec<(String, String)>>);
+type Grid = (Vec<Vec<AxisOverride>>, Vec<Vec<(String, String)>>);
 
-/// The points: how each is set, and its values.
+/// Expands the axes into points and returns the overrides and values of each point.
 fn grid(
     sources: &mut Sources,
     file: SourceId,
     overrides: &Overrides,
     sweep: &Sweep,
-) -> Result<Grid, Vec<Problem>> {
-    // Axes that go together are one dimension, at the place of the first of them.
-    let mut dimensions: Vec<Vec<&format::Axis>> = Vec::new();
+) -> Result<Grid, Vec<Diagnostic>> {
+    // Zipped axes form a single dimension, at the position of the first one.
+    let mut dimensions: Vec<Vec<&format::SweepAxis>> = Vec::new();
     let mut zipped: Option<usize> = None;
     for axis in &sweep.axes {
-        let together = sweep.zip.contains(&axis.name);
-        match zipped.filter(|_| together) {
+        let is_zipped = sweep.zip.contains(&axis.name);
+        match zipped.filter(|_| is_zipped) {
             Some(place) => dimensions[place].push(axis),
             None => {
-                if together {
+                if is_zipped {
                     zipped = Some(dimensions.len());
                 }
                 dimensions.push(vec![axis]);
@@ -219,26 +232,26 @@ fn grid(
     let count = product
         .filter(|count| *count <= POINTS_MAX)
         .ok_or_else(|| {
-            let place = sweep.axes[0].place;
+            let place = sweep.axes[0].span;
             let title = format!("these axes have more than {POINTS_MAX} points");
             vec![
-                Problem::error(format::Code::S140, place, title)
-                    .label("fewer values, or axes that go together (`zip`)"),
+                Diagnostic::error(format::Code::S140, place, title)
+                    .label("use fewer values, or vary axes together with `zip`"),
             ]
         })?;
     if point_bytes(sweep).saturating_mul(count) > GRID_BYTES_MAX {
         let title = format!("the {count} points of this sweep need more than 1 GiB of memory");
-        let problem = Problem::error(format::Code::S140, sweep.axes[0].place, title);
+        let diagnostic = Diagnostic::error(format::Code::S140, sweep.axes[0].span, title);
         return Err(vec![
-            problem.label("use fewer axes, or fewer or shorter values"),
+            diagnostic.label("use fewer axes, or fewer or shorter values"),
         ]);
     }
-    let settings: Vec<Vec<Vec<Setting>>> = dimensions
+    let settings: Vec<Vec<Vec<AxisOverride>>> = dimensions
         .iter()
         .map(|axes| {
-            let set = |axis: &&format::Axis| -> Vec<Setting> {
-                let set = |value| Setting {
-                    source: sources.add("sweep", axis.set(value)),
+            let set = |axis: &&format::SweepAxis| -> Vec<AxisOverride> {
+                let set = |value| AxisOverride {
+                    source: sources.add("sweep", axis.assignment(value)),
                     is_field: axis.is_field,
                 };
                 axis.values.iter().map(set).collect()
@@ -249,13 +262,13 @@ fn grid(
     let (mut chosen, mut points) = (Vec::new(), Vec::new());
     for at in 0..count {
         let mut rest = at;
-        let mut places = vec![0; lengths.len()];
-        for (place, length) in places.iter_mut().zip(&lengths).rev() {
+        let mut indices = vec![0; lengths.len()];
+        for (place, length) in indices.iter_mut().zip(&lengths).rev() {
             (*place, rest) = (rest % length, rest / length);
         }
         let mut sets = Vec::new();
         let mut point = Vec::new();
-        for ((axes, ids), place) in dimensions.iter().zip(&settings).zip(&places) {
+        for ((axes, ids), place) in dimensions.iter().zip(&settings).zip(&indices) {
             sets.extend(ids.iter().map(|ids| ids[*place]));
             let values = axes
                 .iter()
@@ -265,9 +278,9 @@ fn grid(
         let meant = match &sweep.condition {
             None => true,
             Some(condition) => {
-                let there = with(overrides, &sets);
-                is_meant(sources, file, &there, condition)
-                    .map_err(|problems| at_point(problems, &point))?
+                let point_overrides = with_axis_overrides(overrides, &sets);
+                includes_point(sources, file, &point_overrides, condition)
+                    .map_err(|diagnostics| annotate_with_point(diagnostics, &point))?
             }
         };
         if meant {
@@ -281,80 +294,87 @@ fn grid(
 /// Estimates the memory that the largest point of a sweep needs, in bytes.
 fn point_bytes(sweep: &Sweep) -> usize {
     const OVERHEAD_PER_AXIS: usize = 100;
-    let bytes = |axis: &format::Axis| {
+    let bytes = |axis: &format::SweepAxis| {
         let lengths = axis.values.iter().map(|value| value.to_string().len());
         OVERHEAD_PER_AXIS + axis.name.len() + lengths.max().unwrap_or(0)
     };
     sweep.axes.iter().map(bytes).sum()
 }
 
-fn with(overrides: &Overrides, settings: &[Setting]) -> Overrides {
-    let mut there = overrides.clone();
-    for Setting { source, is_field } in settings {
+fn with_axis_overrides(overrides: &Overrides, settings: &[AxisOverride]) -> Overrides {
+    let mut point_overrides = overrides.clone();
+    for AxisOverride { source, is_field } in settings {
         let sets = if *is_field {
-            &mut there.sets
+            &mut point_overrides.sets
         } else {
-            &mut there.params
+            &mut point_overrides.params
         };
         sets.push(*source);
     }
-    there
+    point_overrides
 }
 
-/// Problems that are there at one point only, perhaps.
-fn at_point(problems: Vec<Problem>, point: &[(String, String)]) -> Vec<Problem> {
+/// Adds a note with the point's axis values to each diagnostic, because it may apply only to that point.
+fn annotate_with_point(
+    diagnostics: Vec<Diagnostic>,
+    point: &[(String, String)],
+) -> Vec<Diagnostic> {
     let values: Vec<String> = point
         .iter()
         .map(|(name, value)| format!("{name} = {value}"))
         .collect();
-    let note = |problem: Problem| match values.is_empty() {
-        true => problem,
-        false => problem.note(format!("at {}", values.join(", "))),
+    let note = |diagnostic: Diagnostic| match values.is_empty() {
+        true => diagnostic,
+        false => diagnostic.note(format!("at {}", values.join(", "))),
     };
-    problems.into_iter().map(note).collect()
+    diagnostics.into_iter().map(note).collect()
 }
 
 impl Plan {
-    /// Reads each point in each variant, and lists its runs.
-    fn fill(
+    /// Resolves the scenario for each point and variant, and appends its runs to the plan.
+    fn expand_runs(
         &mut self,
         sources: &Sources,
         base: &Scenario,
-        registry: &[&dyn Entry],
-    ) -> Result<(), Vec<Problem>> {
-        let mut hash = Fold::default();
+        registry: &[&dyn RegistryEntry],
+    ) -> Result<(), Vec<Diagnostic>> {
+        let mut hash = StableHasher::default();
         for (point, values) in self.points.iter().enumerate() {
             for variant in 0..self.variants.len() {
                 let overrides = self.overrides_at(point, variant);
                 let reading = read(sources, self.file, &overrides, registry);
                 let Some(scenario) = reading.scenario else {
-                    return Err(at_point(reading.problems, values));
+                    return Err(annotate_with_point(reading.diagnostics, values));
                 };
-                for problem in reading
-                    .problems
+                for diagnostic in reading
+                    .diagnostics
                     .into_iter()
-                    .filter(|problem| problem.severity == Severity::Warning)
+                    .filter(|diagnostic| diagnostic.severity == Severity::Warning)
                 {
-                    if !self.warnings.contains(&problem) {
-                        self.warnings.push(problem);
+                    if !self.warnings.contains(&diagnostic) {
+                        self.warnings.push(diagnostic);
                     }
                 }
                 if let Some(warning) = scenario
-                    .unused_chaos()
+                    .unused_chaos_warning()
                     .filter(|it| !self.warnings.contains(it))
                 {
                     self.warnings.push(warning);
                 }
-                if let Some(axis) = overruled(&base.sweep.axes, values, &scenario) {
-                    let title = format!("`{}` is varied, and set to one value, too", axis.name);
-                    let problem = Problem::error(format::Code::S106, axis.place, title)
+                if let Some(axis) = find_overridden_axis(&base.sweep.axes, values, &scenario) {
+                    let title = format!(
+                        "`{}` is both a sweep axis and set to a single value",
+                        axis.name
+                    );
+                    let diagnostic = Diagnostic::error(format::Code::S106, axis.span, title)
                         .label("varied here")
-                        .help("set it by `-p`, then it is not varied", Vec::new());
-                    return Err(vec![problem]);
+                        .help("set it with `-p` to override the axis", Vec::new());
+                    return Err(vec![diagnostic]);
                 }
-                let cost = theory::messages(sources, self.file, &overrides, &scenario, registry);
-                let is_itself = self.variants[variant].is_none();
-                let theory = theory::at(&base.sweep, is_itself, &scenario, cost);
+                let cost =
+                    theory::expected_messages(sources, self.file, &overrides, &scenario, registry);
+                let is_base_scenario = self.variants[variant].is_none();
+                let theory = theory::predictions(&base.sweep, is_base_scenario, &scenario, cost);
                 let mut columns = Vec::new();
                 for (metric, theory, value) in theory {
                     if let (0, 0, Some(theory)) = (point, variant, theory) {
@@ -366,12 +386,12 @@ impl Plan {
                 let identity = scenario.identity();
                 for replicate in 0..self.description.seeds {
                     let seed = match &base.sweep.seeds {
-                        Seeds::Given(seeds) => seeds[replicate as usize],
-                        Seeds::Derived(_) => seed(base.seed, values, replicate),
+                        SweepSeeds::Explicit(seeds) => seeds[replicate as usize],
+                        SweepSeeds::Derived(_) => seed(base.seed, values, replicate),
                     };
                     let id = id(&identity, seed);
-                    hash.word(id);
-                    self.runs.push(Planned {
+                    hash.write_word(id);
+                    self.runs.push(PlannedRun {
                         id: format!("{id:016x}"),
                         point,
                         replicate,
@@ -381,41 +401,41 @@ impl Plan {
                 }
             }
         }
-        // What is measured is part of the rows, and so is what theory says.
+        // Measured metrics and theoretical predictions appear in the rows, so the hash includes them.
         for text in self.description.expect.iter().chain(&base.sweep.measure) {
-            hash.bytes(text.as_bytes());
+            hash.write_bytes(text.as_bytes());
         }
         for (metric, theory) in &self.description.theory {
             for text in [metric, &theory.formula, &theory.source] {
-                hash.bytes(text.as_bytes());
+                hash.write_bytes(text.as_bytes());
             }
         }
         for (metric, value) in self.theory.iter().flatten() {
-            hash.bytes(metric.as_bytes());
-            hash.word(u64::from(value.is_some()));
-            hash.word(value.map_or(0, f64::to_bits));
+            hash.write_bytes(metric.as_bytes());
+            hash.write_word(u64::from(value.is_some()));
+            hash.write_word(value.map_or(0, f64::to_bits));
         }
-        hash.bytes(env!("CARGO_PKG_VERSION").as_bytes());
-        self.description.scenario_hash = format!("{:016x}", hash.digest());
+        hash.write_bytes(env!("CARGO_PKG_VERSION").as_bytes());
+        self.description.scenario_hash = format!("{:016x}", hash.finish());
         Ok(())
     }
 
     fn overrides_at(&self, point: usize, variant: usize) -> Overrides {
         Overrides {
             variant: self.variants[variant],
-            ..with(&self.overrides, &self.settings[point])
+            ..with_axis_overrides(&self.overrides, &self.settings[point])
         }
     }
 
-    /// The scenario of one run.
+    /// Resolves the scenario of one run.
     ///
     /// # Errors
-    /// What is wrong with it, for people.
+    /// Returns the rendered diagnostics if the scenario is invalid.
     pub(super) fn scenario(
         &self,
         sources: &Sources,
-        run: &Planned,
-        registry: &[&dyn Entry],
+        run: &PlannedRun,
+        registry: &[&dyn RegistryEntry],
     ) -> Result<Scenario, String> {
         let mut sources = sources.clone();
         let mut overrides = self.overrides_at(run.point, run.variant);
@@ -424,13 +444,13 @@ impl Plan {
             .push(sources.add("seed", format!("seed={}", run.seed)));
         let reading = read(&sources, self.file, &overrides, registry);
         let mut scenario = reading.scenario.ok_or_else(|| {
-            let problems = at_point(reading.problems, &self.points[run.point]);
-            let texts = problems
+            let diagnostics = annotate_with_point(reading.diagnostics, &self.points[run.point]);
+            let texts = diagnostics
                 .iter()
-                .map(|problem| format::human(&sources, problem, format::Look::Plain));
+                .map(|diagnostic| format::human(&sources, diagnostic, format::Look::Plain));
             texts.collect::<Vec<_>>().join("\n")
         })?;
-        // Their values stand in the tables beside those of parameters.
+        // Swept fields get table columns next to the parameters.
         let values = self.points[run.point].iter();
         let fields = values
             .zip(&self.settings[run.point])
@@ -438,20 +458,21 @@ impl Plan {
         scenario
             .params
             .extend(fields.map(|(value, _)| value.clone()));
-        scenario.trace = Trace::Off;
+        scenario.trace = TraceLevel::Off;
         scenario.measure.clone_from(&self.measure);
         Ok(scenario)
     }
 
-    /// What the literature says of the metrics of this run.
-    pub(super) fn theory(&self, run: &Planned) -> &[(String, Option<f64>)] {
+    /// Returns the theoretical predictions for the metrics of a run.
+    pub(super) fn theory(&self, run: &PlannedRun) -> &[(String, Option<f64>)] {
         let place = run.point * self.variants.len() + run.variant;
         self.theory.get(place).map_or(&[], Vec::as_slice)
     }
 
-    /// The values of the point of a run, `n=4`: those of parameters, for `-p`, and those of fields, for `--set`.
+    /// Returns the axis values of a run as assignments such as `n=4`: first the parameters (for `-p`), then the fields
+    /// (for `--set`).
     #[must_use]
-    pub fn values(&self, run: &Planned) -> [Vec<String>; 2] {
+    pub fn values(&self, run: &PlannedRun) -> [Vec<String>; 2] {
         let mut values = [vec![], vec![]];
         for ((name, value), set) in self.points[run.point].iter().zip(&self.settings[run.point]) {
             values[usize::from(set.is_field)].push(format!("{name}={value}"));
@@ -459,52 +480,57 @@ impl Plan {
         values
     }
 
-    /// The ids of all runs, in order.
+    /// Returns the IDs of all runs in plan order.
     #[must_use]
     pub fn ids(&self) -> Vec<String> {
         self.runs.iter().map(|run| run.id.clone()).collect()
     }
 }
 
-/// An axis whose parameter has another value than that of the point. The value of a text is for the scenario to work out.
-fn overruled<'a>(
-    axes: &'a [format::Axis],
+/// Finds an axis whose parameter resolved to a value other than the point's. String values are skipped because the
+/// scenario evaluates them.
+fn find_overridden_axis<'a>(
+    axes: &'a [format::SweepAxis],
     point: &[(String, String)],
     scenario: &Scenario,
-) -> Option<&'a format::Axis> {
+) -> Option<&'a format::SweepAxis> {
     axes.iter().filter(|axis| !axis.is_field).find(|axis| {
-        let there = |(name, _): &&(String, String)| *name == axis.name;
-        let meant = point.iter().find(there).map(|(_, value)| value);
-        let is = scenario.params.iter().find(there).map(|(_, value)| value);
+        let point_overrides = |(name, _): &&(String, String)| *name == axis.name;
+        let meant = point.iter().find(point_overrides).map(|(_, value)| value);
+        let actual = scenario
+            .params
+            .iter()
+            .find(point_overrides)
+            .map(|(_, value)| value);
         let is_text = axis
             .values
             .iter()
             .any(|value| matches!(value, Value::Text(_)) && Some(&value.to_string()) == meant);
-        !is_text && meant != is
+        !is_text && meant != actual
     })
 }
 
-/// The id of a run: a hash of the identity of its scenario, which names the variant and all parameters, of the seed and of what
-/// decides the meaning of both.
+/// Computes a run ID by hashing the scenario identity (which includes the variant and all parameters), the seed and the
+/// model version.
 fn id(identity: &str, seed: u64) -> u64 {
-    let mut fold = Fold::default();
-    fold.bytes(identity.as_bytes());
-    fold.word(seed);
-    fold.word(u64::from(MODEL_VERSION));
-    fold.digest()
+    let mut hasher = StableHasher::default();
+    hasher.write_bytes(identity.as_bytes());
+    hasher.write_word(seed);
+    hasher.write_word(u64::from(MODEL_VERSION));
+    hasher.finish()
 }
 
-/// The seed of a run. The variant has no part in it, so that variants are compared on the same draws. 53 bits, which every
-/// reader of numbers can hold.
+/// Derives the seed of a run. The seed does not depend on the variant, so variants are compared on common random
+/// numbers. It has 53 bits, so an `f64` represents it exactly.
 fn seed(master: u64, point: &[(String, String)], replicate: u32) -> u64 {
-    let mut fold = Fold::default();
-    fold.word(master);
+    let mut hasher = StableHasher::default();
+    hasher.write_word(master);
     for (name, value) in point {
-        fold.bytes(name.as_bytes());
-        fold.bytes(value.as_bytes());
+        hasher.write_bytes(name.as_bytes());
+        hasher.write_bytes(value.as_bytes());
     }
-    fold.word(u64::from(replicate));
-    // One more step, so that neighbours have nothing in common.
-    fold.word(0);
-    fold.digest() >> 11
+    hasher.write_word(u64::from(replicate));
+    // Mix once more to decorrelate consecutive replicates.
+    hasher.write_word(0);
+    hasher.finish() >> 11
 }

@@ -1,40 +1,40 @@
-//! The runs of a point, and statistics over them.
+//! Groups runs by sweep point and computes statistics over them.
 
 use stats::{Mean, percentile};
 
-use super::plan::Description;
-use super::row::{AND, Row, UNREACHED};
+use super::plan::SweepDescription;
+use super::row::{RunRow, SEPARATOR, UNREACHED};
 use crate::format::{Statistic, Value};
 
 /// The runs of one point in one variant.
 #[derive(Clone, Debug)]
-pub struct Point<'r> {
-    /// Its rows, at least one.
-    pub rows: Vec<&'r Row>,
+pub struct SweepPoint<'r> {
+    /// One row per run. Never empty.
+    pub rows: Vec<&'r RunRow>,
 }
 
-/// The rows by points and variants, in order.
+/// Groups consecutive rows by point and variant.
 #[must_use]
-pub fn points(rows: &[Row]) -> Vec<Point<'_>> {
-    let mut points: Vec<Point<'_>> = Vec::new();
+pub fn points(rows: &[RunRow]) -> Vec<SweepPoint<'_>> {
+    let mut points: Vec<SweepPoint<'_>> = Vec::new();
     for row in rows {
-        let key = |row| (Row::json(row, "point"), Row::json(row, "variant"));
+        let key = |row| (RunRow::json(row, "point"), RunRow::json(row, "variant"));
         match points.last_mut() {
             Some(point) if key(point.rows[0]) == key(row) => point.rows.push(row),
-            _ => points.push(Point { rows: vec![row] }),
+            _ => points.push(SweepPoint { rows: vec![row] }),
         }
     }
     points
 }
 
-impl Point<'_> {
-    /// Its variant.
+impl SweepPoint<'_> {
+    /// Returns the variant name, which is empty for the base scenario.
     #[must_use]
     pub fn variant(&self) -> String {
         self.rows[0].get("variant").unwrap_or_default()
     }
 
-    /// The value of a parameter.
+    /// Returns the value of a parameter.
     #[must_use]
     pub fn param(&self, name: &str) -> Option<Value> {
         let row = self.rows[0];
@@ -47,38 +47,38 @@ impl Point<'_> {
         })
     }
 
-    /// Its values on the axes: `n=4 k=2`.
+    /// Returns the point's axis values, for example `n=4 k=2`.
     #[must_use]
-    pub fn name(&self, description: &Description) -> String {
+    pub fn name(&self, description: &SweepDescription) -> String {
         let axes = description.axes.iter();
         let values =
             axes.filter_map(|axis| Some(format!("{}={}", axis.name, self.param(&axis.name)?)));
         values.collect::<Vec<_>>().join(" ")
     }
 
-    /// What a column has in each run, where it has something.
+    /// Returns a column's numeric values, skipping runs that have none.
     #[must_use]
     pub fn numbers(&self, column: &str) -> Vec<f64> {
-        Row::numbers(&self.rows, column)
+        RunRow::numbers(&self.rows, column)
     }
 
-    /// The same for several columns. It reads a few rows at a time, which stay in the processor's cache.
+    /// Returns the numeric values of several columns. Processes the rows in chunks that fit in the CPU cache.
     pub(super) fn columns(&self, names: &[&str]) -> Vec<Vec<f64>> {
         let mut columns = vec![Vec::new(); names.len()];
         for rows in self.rows.chunks(128) {
             for (column, name) in columns.iter_mut().zip(names) {
-                column.extend(Row::numbers(rows, name));
+                column.extend(RunRow::numbers(rows, name));
             }
         }
         columns
     }
 
-    /// What none of its runs has reached.
+    /// Returns the goals that none of the point's runs reached.
     #[must_use]
     pub fn unreached(&self) -> Vec<String> {
-        let of = |row: &Row| -> Vec<String> {
+        let of = |row: &RunRow| -> Vec<String> {
             let text = row.get(UNREACHED).unwrap_or_default();
-            text.split(AND)
+            text.split(SEPARATOR)
                 .filter(|one| !one.is_empty())
                 .map(str::to_owned)
                 .collect()
@@ -95,7 +95,7 @@ impl Point<'_> {
     }
 }
 
-/// A statistic; percentiles by nearest rank. `None` of nothing.
+/// Computes a statistic, using the nearest-rank method for percentiles. Returns `None` if `numbers` is empty.
 #[must_use]
 pub fn statistic(numbers: &[f64], statistic: Statistic) -> Option<f64> {
     match statistic {

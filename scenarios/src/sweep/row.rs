@@ -1,4 +1,4 @@
-//! One run as a row of the table: names and values, the same in JSON and in CSV.
+//! One run as a row of the results table. JSON and CSV use the same column names and values.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -7,49 +7,50 @@ use std::sync::Arc;
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-use super::plan::Planned;
-use super::texts::Texts;
+use super::packed_strings::PackedStrings;
+use super::plan::PlannedRun;
 use crate::format::Scenario;
 use crate::json;
-use crate::metrics::{Figure, statistics};
-use crate::run::{Finding, Run, Status, Verdict};
-use sim_core::sim::Ended;
+use crate::metrics::{MetricValue, statistics};
+use crate::run::{AssertionResult, AssertionStatus, Run, Verdict};
+use sim_core::sim::StopReason;
 
-/// The columns before the parameters.
-pub(super) const FIRST: [&str; 6] = ["run", "point", "replicate", "seed", "variant", "protocol"];
-/// The column behind the parameters.
+/// Columns that precede the parameters.
+pub(super) const LEADING_COLUMNS: [&str; 6] =
+    ["run", "point", "replicate", "seed", "variant", "protocol"];
+/// First column after the parameters.
 pub(super) const VERDICT: &str = "verdict";
-/// What a `sometimes` or an expected violation waited for in vain; a point needs it in one of its runs.
+/// Column of the `sometimes` goals and expected violations that the run did not reach. Each point must reach them in at
+/// least one run.
 pub(super) const UNREACHED: &str = "unreached";
-/// Which expectations the run has violated.
+/// Column of the assertions that the run violated.
 pub(super) const VIOLATED: &str = "violated";
-/// Which it has not decided, or not exercised.
-pub(super) const UNDECIDED: &str = "undecided";
-/// Stands between several in one column.
-pub(super) const AND: &str = "; ";
-/// What the last columns begin with: what the literature says of a metric.
-pub(super) const THEORY: &str = "theory_";
-/// The last column of a row in a part: which build of the program made it. The tables of a finished sweep do without it.
+/// Column of the assertions that were inconclusive or not exercised.
+pub(super) const INCONCLUSIVE: &str = "undecided";
+/// Separator between multiple entries in one cell.
+pub(super) const SEPARATOR: &str = "; ";
+/// Prefix of the trailing columns, which hold theoretical predictions.
+pub(super) const THEORY_PREFIX: &str = "theory_";
+/// Last column of a row in a shard file: the build that produced the row. The final tables omit it.
 const BUILD: &str = "build";
 
-/// A row: columns in order, each with its value as JSON.
+/// An ordered list of named columns, each with a JSON-encoded value.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Row {
-    names: Arc<Texts>,
-    values: Texts,
+pub struct RunRow {
+    names: Arc<PackedStrings>,
+    values: PackedStrings,
 }
 
-/// A row while its columns are added.
 struct RowBuilder {
-    names: Texts,
-    values: Texts,
+    names: PackedStrings,
+    values: PackedStrings,
 }
 
 impl RowBuilder {
     fn new() -> RowBuilder {
         RowBuilder {
-            names: Texts::with_capacity(512),
-            values: Texts::with_capacity(224),
+            names: PackedStrings::with_capacity(512),
+            values: PackedStrings::with_capacity(224),
         }
     }
 
@@ -68,23 +69,23 @@ impl RowBuilder {
         self.values.push_with(|json| quote(json, text));
     }
 
-    fn build(self) -> Row {
-        Row {
+    fn build(self) -> RunRow {
+        RunRow {
             names: Arc::new(self.names),
             values: self.values,
         }
     }
 }
 
-impl Row {
-    /// What came of a run.
+impl RunRow {
+    /// Builds the row for a completed run.
     #[must_use]
-    pub(super) fn of(
-        planned: &Planned,
+    pub(super) fn from_run(
+        planned: &PlannedRun,
         scenario: &Scenario,
         run: &Run,
         theory: &[(String, Option<f64>)],
-    ) -> Row {
+    ) -> RunRow {
         let (_, variant) = scenario.name_and_variant();
         let mut row = RowBuilder::new();
         row.text("run", &planned.id);
@@ -93,12 +94,14 @@ impl Row {
         row.number("seed", planned.seed);
         row.text("variant", variant.unwrap_or_default());
         row.text("protocol", &scenario.protocol_text);
-        let figures = run.metrics.single();
+        let metric_values = run.metrics.single();
         for (name, value) in &scenario.params {
-            let clashes = figures.iter().any(|(figure, _)| figure == name)
-                || FIRST.contains(&name.as_str())
-                || [VERDICT, UNREACHED, VIOLATED, UNDECIDED].contains(&name.as_str())
-                || name.starts_with(THEORY)
+            let clashes = metric_values
+                .iter()
+                .any(|(metric_value, _)| metric_value == name)
+                || LEADING_COLUMNS.contains(&name.as_str())
+                || [VERDICT, UNREACHED, VIOLATED, INCONCLUSIVE].contains(&name.as_str())
+                || name.starts_with(THEORY_PREFIX)
                 || run
                     .metrics
                     .sampled()
@@ -110,33 +113,33 @@ impl Row {
             };
             row.put(&name, json::parameter(value).to_string());
         }
-        // Where a file gives the graph, no parameter says how many nodes there are.
+        // If the topology comes from a file, no parameter gives the number of nodes.
         if scenario.params.iter().all(|(name, _)| name != "n") {
             row.number("n", scenario.nodes);
         }
-        let NotFine {
+        let UnmetAssertions {
             unreached,
             violated,
             undecided,
-        } = NotFine::of(run);
+        } = UnmetAssertions::of(run);
         let others_fine = violated.is_empty() && undecided.is_empty();
         let verdict = verdict(run, others_fine && !unreached.is_empty());
-        row.text(VERDICT, verdict.word());
+        row.text(VERDICT, verdict.as_str());
         for (column, names) in [
             (UNREACHED, unreached),
             (VIOLATED, violated),
-            (UNDECIDED, undecided),
+            (INCONCLUSIVE, undecided),
         ] {
             if names.is_empty() {
                 row.put(column, "null");
             } else {
-                row.text(column, &names.join(AND));
+                row.text(column, &names.join(SEPARATOR));
             }
         }
-        for (name, figure) in figures {
-            match figure {
+        for (name, metric_value) in metric_values {
+            match metric_value {
                 None => row.put(name, "null"),
-                Some(Figure::Whole(count)) => row.number(name, count),
+                Some(MetricValue::Whole(count)) => row.number(name, count),
                 Some(ratio) => row.put(name, decimal(ratio.number())),
             }
         }
@@ -150,13 +153,14 @@ impl Row {
         }
         for (metric, value) in theory {
             let text = value.map_or("null".to_owned(), decimal);
-            row.put(&format!("{THEORY}{metric}"), text);
+            row.put(&format!("{THEORY_PREFIX}{metric}"), text);
         }
         row.build()
     }
 
-    /// Uses the names of the row before if they are the same; else leaves its own there, for the next.
-    pub(super) fn sharing(mut self, names: &mut Arc<Texts>) -> Row {
+    /// Shares the previous row's column names if they are equal. Otherwise stores this row's names in `names` for the
+    /// next row.
+    pub(super) fn share_names(mut self, names: &mut Arc<PackedStrings>) -> RunRow {
         match self.names == *names {
             true => self.names = Arc::clone(names),
             false => *names = Arc::clone(&self.names),
@@ -164,46 +168,51 @@ impl Row {
         self
     }
 
-    /// Do both have the same columns?
-    pub(super) fn is_like(&self, other: &Row) -> bool {
+    /// Returns whether both rows have the same columns.
+    pub(super) fn has_same_columns(&self, other: &RunRow) -> bool {
         self.names == other.names
     }
 
-    /// The names of its columns.
+    /// Returns the column names.
     pub(super) fn names(&self) -> impl DoubleEndedIterator<Item = &str> {
         self.names.iter()
     }
 
-    /// Its values as texts; null is empty.
+    /// Returns the values as unquoted strings. Null becomes the empty string.
     pub(super) fn values(&self) -> impl Iterator<Item = Cow<'_, str>> {
         self.values
             .iter()
             .map(|json| unquoted(if json == "null" { "" } else { json }))
     }
 
-    /// Reads a line of JSON. `None` if it is not one object of plain values with the columns that every row has.
+    /// Parses a JSON line. Returns `None` unless it is a single object of scalars that has all required columns.
     #[must_use]
-    pub fn parse(line: &str) -> Option<Row> {
+    pub fn parse(line: &str) -> Option<RunRow> {
         let mut json = serde_json::Deserializer::from_str(line);
-        let row = json.deserialize_map(Columns).ok()?;
+        let row = json.deserialize_map(RowVisitor).ok()?;
         json.end().ok()?;
         let is_row = row
             .values
             .iter()
             .all(|value| !value.starts_with(['{', '[']))
-            && row.names().zip(FIRST).all(|(name, first)| name == first)
-            && row.place(VERDICT).is_some_and(|place| place >= FIRST.len());
+            && row
+                .names()
+                .zip(LEADING_COLUMNS)
+                .all(|(name, first)| name == first)
+            && row
+                .column_index(VERDICT)
+                .is_some_and(|index| index >= LEADING_COLUMNS.len());
         is_row.then_some(row)
     }
 
-    /// As a line of JSON, without its end.
+    /// Serializes the row as a JSON line without a trailing newline.
     #[must_use]
     pub fn line(&self) -> String {
         object(self.names().zip(self.values.iter()))
     }
 
-    /// As a line of a part, which says which build made it.
-    pub(super) fn line_by(&self, build: &str) -> String {
+    /// Serializes the row for a shard file, with an extra `build` column.
+    pub(super) fn line_with_build(&self, build: &str) -> String {
         let mut json = String::new();
         quote(&mut json, build);
         object(
@@ -213,9 +222,9 @@ impl Row {
         )
     }
 
-    /// Reads a line of a part: the row, and which build made it; "" if that is not said.
-    pub(super) fn parse_with_build(line: &str) -> Option<(Row, String)> {
-        let mut row = Row::parse(line)?;
+    /// Parses a shard file line into the row and its build. The build is empty if the line has none.
+    pub(super) fn parse_with_build(line: &str) -> Option<(RunRow, String)> {
+        let mut row = RunRow::parse(line)?;
         let has_build = row.names().next_back() == Some(BUILD);
         let build = has_build.then(|| row.get(BUILD)).flatten();
         if has_build {
@@ -225,52 +234,52 @@ impl Row {
         Some((row, build.unwrap_or_default()))
     }
 
-    fn place(&self, name: &str) -> Option<usize> {
+    fn column_index(&self, name: &str) -> Option<usize> {
         self.names().position(|known| known == name)
     }
 
-    /// A value as JSON; `None` if it is absent or null.
+    /// Returns a column's value as JSON, or `None` if it is absent or null.
     #[must_use]
     pub fn json(&self, name: &str) -> Option<&str> {
-        let value = self.values.at(self.place(name)?);
+        let value = self.values.at(self.column_index(name)?);
         (value != "null").then_some(value)
     }
 
-    /// A value as text.
+    /// Returns a column's value as an unquoted string.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<String> {
         Some(unquoted(self.json(name)?).into_owned())
     }
 
-    /// A number.
+    /// Returns a column's value as a number.
     #[must_use]
     pub fn number(&self, name: &str) -> Option<f64> {
         self.json(name)?.parse().ok()
     }
 
-    /// The numbers that these rows have in one column.
-    pub(super) fn numbers(rows: &[&Row], column: &str) -> Vec<f64> {
+    /// Returns the numeric values of one column across `rows`.
+    pub(super) fn numbers(rows: &[&RunRow], column: &str) -> Vec<f64> {
         let mut numbers = Vec::new();
-        for alike in rows.chunk_by(|one, next| one.is_like(next)) {
-            if let Some(place) = alike[0].place(column) {
+        for alike in rows.chunk_by(|one, next| one.has_same_columns(next)) {
+            if let Some(index) = alike[0].column_index(column) {
                 numbers.extend(
                     alike
                         .iter()
-                        .filter_map(|row| row.values.at(place).parse::<f64>().ok()),
+                        .filter_map(|row| row.values.at(index).parse::<f64>().ok()),
                 );
             }
         }
         numbers
     }
 
-    /// The id of the run.
+    /// Returns the run ID.
     #[must_use]
     pub fn id(&self) -> String {
         self.get("run").unwrap_or_default()
     }
 
-    /// The same with these columns; null where it has nothing.
-    pub(super) fn under(&self, columns: &[&str]) -> Cow<'_, Row> {
+    /// Projects the row onto `columns`, filling missing columns with null.
+    pub(super) fn project(&self, columns: &[&str]) -> Cow<'_, RunRow> {
         if self.names().eq(columns.iter().copied()) {
             return Cow::Borrowed(self);
         }
@@ -281,14 +290,14 @@ impl Row {
         Cow::Owned(row.build())
     }
 
-    /// The names of the parameters' columns, and those of all others behind them.
+    /// Returns the names of the parameter columns and the names of all columns after them.
     pub(super) fn sections(&self) -> (Vec<&str>, Vec<&str>) {
-        let verdict = self.place(VERDICT).expect("every row has a verdict");
-        let params = self.names().take(verdict).skip(FIRST.len());
+        let verdict = self.column_index(VERDICT).expect("every row has a verdict");
+        let params = self.names().take(verdict).skip(LEADING_COLUMNS.len());
         (params.collect(), self.names().skip(verdict).collect())
     }
 
-    /// The column of a parameter.
+    /// Returns the name of the column that holds a parameter.
     pub(super) fn param(&self, name: &str) -> Option<&str> {
         let (params, _) = self.sections();
         let renamed = format!("param_{name}");
@@ -300,7 +309,7 @@ impl Row {
     }
 }
 
-/// An object of JSON with these names, and values that are JSON already.
+/// Builds a JSON object from names and JSON-encoded values.
 fn object<'c>(columns: impl Iterator<Item = (&'c str, &'c str)>) -> String {
     let mut json = String::with_capacity(1000);
     columns.for_each(|(name, value)| {
@@ -313,7 +322,7 @@ fn object<'c>(columns: impl Iterator<Item = (&'c str, &'c str)>) -> String {
     json
 }
 
-/// Appends a text as JSON.
+/// Appends `text` as a JSON string.
 fn quote(json: &mut String, text: &str) {
     match text
         .bytes()
@@ -328,7 +337,7 @@ fn quote(json: &mut String, text: &str) {
     }
 }
 
-/// A value of JSON as text.
+/// Decodes a JSON string. Returns other JSON values unchanged.
 fn unquoted(json: &str) -> Cow<'_, str> {
     match json.strip_prefix('"').and_then(|it| it.strip_suffix('"')) {
         Some(text) if text.contains('\\') => {
@@ -338,30 +347,34 @@ fn unquoted(json: &str) -> Cow<'_, str> {
     }
 }
 
-/// Which expectations of a run did not come out as they should.
+/// The assertions of a run that did not have the expected outcome.
 #[derive(Default)]
-struct NotFine {
-    /// What another run of the point may show.
+struct UnmetAssertions {
+    /// Goals that another run of the same point may still reach.
     unreached: Vec<String>,
     violated: Vec<String>,
     undecided: Vec<String>,
 }
 
-impl NotFine {
-    fn of(run: &Run) -> NotFine {
-        let mut all = NotFine::default();
-        for finding in run.findings.iter().filter(|finding| !finding.is_fine()) {
-            let (names, name) = match (may_wait(finding), finding.kind) {
+impl UnmetAssertions {
+    fn of(run: &Run) -> UnmetAssertions {
+        let mut all = UnmetAssertions::default();
+        for result in run
+            .assertions
+            .iter()
+            .filter(|result| !result.is_as_expected())
+        {
+            let (names, name) = match (deferrable_goal(result), result.kind) {
                 (Some(goal), _) => (&mut all.unreached, goal),
                 (None, kind) => {
-                    let names = match finding.is_violation() {
+                    let names = match result.is_violation() {
                         true => &mut all.violated,
                         false => &mut all.undecided,
                     };
                     let is_property = matches!(kind, "always" | "eventually");
                     let name = match is_property {
-                        true => &finding.subject,
-                        false => &finding.sentence,
+                        true => &result.subject,
+                        false => &result.text,
                     };
                     (names, name.clone())
                 }
@@ -374,31 +387,34 @@ impl NotFine {
     }
 }
 
-/// The verdict. A run that was whole passes if `others_may_show` all that it did not.
-fn verdict(run: &Run, others_may_show: bool) -> Verdict {
-    let whole = matches!(run.ended, Ended::Quiescent | Ended::Time);
+/// Returns the verdict for the row. A run that ran to completion passes if `only_goals_unreached` is set, because other
+/// runs of the point may reach those goals.
+fn verdict(run: &Run, only_goals_unreached: bool) -> Verdict {
+    let completed = matches!(run.ended, StopReason::Quiescent | StopReason::Time);
     match run.verdict {
-        Verdict::Fail | Verdict::Inconclusive if whole && others_may_show => Verdict::Pass,
+        Verdict::Fail | Verdict::Inconclusive if completed && only_goals_unreached => Verdict::Pass,
         verdict => verdict,
     }
 }
 
-/// What another run of the point may show in place of this one.
-fn may_wait(finding: &Finding) -> Option<String> {
-    let subject = &finding.subject;
-    match finding.status {
-        Status::NotExercised if finding.kind == "sometimes" && !finding.waived => {
+/// Returns the name of the goal if another run of the same point can satisfy this assertion instead.
+fn deferrable_goal(result: &AssertionResult) -> Option<String> {
+    let subject = &result.subject;
+    match result.status {
+        AssertionStatus::NotExercised if result.kind == "sometimes" && !result.waived => {
             Some(subject.clone())
         }
-        Status::Held if finding.meant_to_break => Some(format!("{VIOLATION}{subject}")),
+        AssertionStatus::Held if result.expects_violation => {
+            Some(format!("{VIOLATION_PREFIX}{subject}"))
+        }
         _ => None,
     }
 }
 
-/// Stands before a property that a scenario is meant to break.
-pub(super) const VIOLATION: &str = "violation of ";
+/// Prefix for a property that the scenario expects to be violated.
+pub(super) const VIOLATION_PREFIX: &str = "violation of ";
 
-/// A number as JSON has it.
+/// Formats a number for JSON.
 pub(super) fn decimal(number: f64) -> String {
     if number.fract() == 0.0 && number.abs() < 9e15 {
         format!("{number:.0}")
@@ -407,17 +423,17 @@ pub(super) fn decimal(number: f64) -> String {
     }
 }
 
-/// Reads an object and keeps the order of its fields and the text of its values.
-struct Columns;
+/// A serde visitor that preserves the field order and the raw text of the values.
+struct RowVisitor;
 
-impl<'d> Visitor<'d> for Columns {
-    type Value = Row;
+impl<'d> Visitor<'d> for RowVisitor {
+    type Value = RunRow;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a row")
     }
 
-    fn visit_map<A: MapAccess<'d>>(self, mut map: A) -> Result<Row, A::Error> {
+    fn visit_map<A: MapAccess<'d>>(self, mut map: A) -> Result<RunRow, A::Error> {
         let mut row = RowBuilder::new();
         while let Some((name, value)) = map.next_entry::<&RawValue, &RawValue>()? {
             row.put(&unquoted(name.get()), value.get());

@@ -1,18 +1,18 @@
-//! Which part of a sweep one process runs, and how schedulers that start many tell each which it is.
+//! Sweep sharding, and shard detection from the environment variables of batch schedulers.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// Part `index` of `count`, from 1.
+/// Shard `index` of `count`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shard {
-    /// From 1.
+    /// One-based shard index.
     pub index: u32,
-    /// Of so many.
+    /// Total number of shards.
     pub count: u32,
 }
 
-/// All of it.
+/// A single shard that covers the whole sweep.
 impl Default for Shard {
     fn default() -> Shard {
         Shard { index: 1, count: 1 }
@@ -35,32 +35,32 @@ impl FromStr for Shard {
         match parts {
             Some((index, count)) => Shard::new(index, count),
             None => Err(format!(
-                "`{text}` is no shard: write `3/8`, the third of eight"
+                "invalid shard `{text}`: expected `i/n`, such as `3/8` for the third of eight"
             )),
         }
     }
 }
 
-/// How a scheduler says which of its tasks this is. Offsets and counts may be variables, too.
+/// The environment variables with which a batch scheduler identifies an array task.
 struct BatchScheduler {
     name: &'static str,
     index: &'static str,
-    /// The number of the first task, where that may vary.
+    /// Variable that holds the first task number, if that is configurable.
     first: Option<&'static str>,
-    /// The number of the first task otherwise.
+    /// Default first task number.
     base: u32,
     step: Option<&'static str>,
-    size: Size,
+    size: TaskCount,
 }
 
-/// How a scheduler says how many tasks there are.
-enum Size {
+/// The variable, if any, from which the number of tasks is derived.
+enum TaskCount {
     Count(&'static str),
     Last(&'static str),
     Unknown,
 }
 
-/// In the order in which they are asked.
+/// Supported schedulers, in detection order.
 const SCHEDULERS: [BatchScheduler; 7] = [
     BatchScheduler {
         name: "Slurm",
@@ -68,7 +68,7 @@ const SCHEDULERS: [BatchScheduler; 7] = [
         first: Some("SLURM_ARRAY_TASK_MIN"),
         base: 1,
         step: Some("SLURM_ARRAY_TASK_STEP"),
-        size: Size::Count("SLURM_ARRAY_TASK_COUNT"),
+        size: TaskCount::Count("SLURM_ARRAY_TASK_COUNT"),
     },
     BatchScheduler {
         name: "HyperQueue",
@@ -76,7 +76,7 @@ const SCHEDULERS: [BatchScheduler; 7] = [
         first: None,
         base: 1,
         step: None,
-        size: Size::Unknown,
+        size: TaskCount::Unknown,
     },
     BatchScheduler {
         name: "Kubernetes",
@@ -84,7 +84,7 @@ const SCHEDULERS: [BatchScheduler; 7] = [
         first: None,
         base: 0,
         step: None,
-        size: Size::Unknown,
+        size: TaskCount::Unknown,
     },
     BatchScheduler {
         name: "PBS",
@@ -92,7 +92,7 @@ const SCHEDULERS: [BatchScheduler; 7] = [
         first: None,
         base: 1,
         step: None,
-        size: Size::Unknown,
+        size: TaskCount::Unknown,
     },
     BatchScheduler {
         name: "Grid Engine",
@@ -100,7 +100,7 @@ const SCHEDULERS: [BatchScheduler; 7] = [
         first: Some("SGE_TASK_FIRST"),
         base: 1,
         step: Some("SGE_TASK_STEPSIZE"),
-        size: Size::Last("SGE_TASK_LAST"),
+        size: TaskCount::Last("SGE_TASK_LAST"),
     },
     BatchScheduler {
         name: "OpenMPI",
@@ -108,7 +108,7 @@ const SCHEDULERS: [BatchScheduler; 7] = [
         first: None,
         base: 0,
         step: None,
-        size: Size::Count("OMPI_COMM_WORLD_SIZE"),
+        size: TaskCount::Count("OMPI_COMM_WORLD_SIZE"),
     },
     BatchScheduler {
         name: "PMI",
@@ -116,44 +116,45 @@ const SCHEDULERS: [BatchScheduler; 7] = [
         first: None,
         base: 0,
         step: None,
-        size: Size::Count("PMI_SIZE"),
+        size: TaskCount::Count("PMI_SIZE"),
     },
 ];
 
-/// An environment: a variable by its name.
+/// A function that looks up an environment variable.
 type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 impl Shard {
-    /// Part `index` of `count`.
+    /// Creates shard `index` of `count`.
     ///
     /// # Errors
-    /// If there is none.
+    /// Fails unless `index` is in `1..=count`.
     pub fn new(index: u32, count: u32) -> Result<Shard, String> {
         if index == 0 || index > count {
             return Err(format!(
-                "there is no shard {index} of {count}: they are numbered 1 to {count}"
+                "there is no shard {index} of {count}: shards are numbered 1 to {count}"
             ));
         }
         Ok(Shard { index, count })
     }
 
-    /// Does the run at this place of the plan belong to it? Round-robin, so that dear points are shared out.
+    /// Returns whether the run at this plan index belongs to the shard. Runs are assigned round-robin to spread
+    /// expensive points across shards.
     #[must_use]
-    pub fn has(self, place: usize) -> bool {
-        place as u64 % u64::from(self.count) == u64::from(self.index - 1)
+    pub fn contains(self, run_index: usize) -> bool {
+        run_index as u64 % u64::from(self.count) == u64::from(self.index - 1)
     }
 
-    /// What the scheduler says that has started this process: `STORMGLASS_SHARD`, or the first of the known schedulers that has
-    /// set its variables. `shards` is how many there are, where the scheduler does not tell.
+    /// Detects the shard from `STORMGLASS_SHARD`, or else from the first supported scheduler whose variables are set.
+    /// `shards` supplies the shard count if the scheduler does not.
     ///
     /// # Errors
-    /// If nobody says, or two contradict each other.
+    /// Fails if no variable identifies the shard, or if two sources conflict.
     pub fn auto(environment: Environment<'_>, shards: Option<u32>) -> Result<Shard, String> {
         if let Some(text) = environment("STORMGLASS_SHARD") {
             let shard: Shard = text
                 .parse()
                 .map_err(|error| format!("STORMGLASS_SHARD: {error}"))?;
-            return agrees("STORMGLASS_SHARD", shard, shards);
+            return check_shard_count("STORMGLASS_SHARD", shard, shards);
         }
         let mut found: Option<(&BatchScheduler, Shard)> = None;
         for scheduler in &SCHEDULERS {
@@ -162,10 +163,10 @@ impl Shard {
             };
             match found {
                 None => found = Some((scheduler, shard)),
-                // One rank by itself, as `srun` starts it within a task of an array, says nothing.
+                // Ignore a single MPI rank, which `srun` starts inside an array task.
                 Some((first, other)) if shard != other && shard.count > 1 && other.count > 1 => {
                     return Err(format!(
-                        "{} says that this is shard {other}, and {} that it is {shard} (STORMGLASS_SHARD=i/n decides)",
+                        "{} specifies shard {other}, but {} specifies shard {shard} (set STORMGLASS_SHARD=i/n to override)",
                         first.index, scheduler.index
                     ));
                 }
@@ -178,17 +179,17 @@ impl Shard {
         found.map(|(_, shard)| shard).ok_or_else(|| {
             let names: Vec<&str> = SCHEDULERS.iter().map(|scheduler| scheduler.index).collect();
             format!(
-                "nothing says which shard this is: none of STORMGLASS_SHARD, {} is set",
+                "cannot determine the shard: none of STORMGLASS_SHARD, {} is set",
                 names.join(", ")
             )
         })
     }
 }
 
-fn agrees(variable: &str, shard: Shard, shards: Option<u32>) -> Result<Shard, String> {
+fn check_shard_count(variable: &str, shard: Shard, shards: Option<u32>) -> Result<Shard, String> {
     match shards {
         Some(shards) if shards != shard.count => Err(format!(
-            "{variable} says that there are {} shards, and --shards that there are {shards}",
+            "{variable} specifies {} shards, but --shards specifies {shards}",
             shard.count
         )),
         _ => Ok(shard),
@@ -200,15 +201,15 @@ impl BatchScheduler {
         &self,
         environment: Environment<'_>,
         shards: Option<u32>,
-        another: bool,
+        already_detected: bool,
     ) -> Result<Option<Shard>, String> {
-        // Grid Engine sets it for jobs that are no arrays, too.
+        // Grid Engine sets the variable to "undefined" for non-array jobs.
         let Some(text) = environment(self.index).filter(|text| text != "undefined") else {
             return Ok(None);
         };
         let number = |name: &str, text: &str| -> Result<u32, String> {
             let parsed = text.trim().parse();
-            parsed.map_err(|_| format!("{name} is `{text}`, which is no number of a task"))
+            parsed.map_err(|_| format!("{name} is `{text}`, which is not a task index"))
         };
         let variable = |name: Option<&str>| -> Result<Option<u32>, String> {
             let set = name.and_then(|name| Some((name, environment(name)?)));
@@ -219,16 +220,16 @@ impl BatchScheduler {
         let task = number(self.index, &text)?;
         let first = variable(self.first)?.unwrap_or(self.base);
         let step = variable(self.step)?.unwrap_or(1).max(1);
-        let told = match self.size {
-            Size::Count(name) => variable(Some(name))?,
-            Size::Last(name) => {
+        let reported_count = match self.size {
+            TaskCount::Count(name) => variable(Some(name))?,
+            TaskCount::Last(name) => {
                 variable(Some(name))?.map(|last| last.saturating_sub(first) / step + 1)
             }
-            Size::Unknown => None,
+            TaskCount::Unknown => None,
         };
-        let Some(count) = told.or(shards) else {
+        let Some(count) = reported_count.or(shards) else {
             return Err(format!(
-                "{} says that this is task {task}, but not how many there are: add `--shards n`",
+                "{} provides the task index ({task}) but not the task count: add `--shards n`",
                 self.name
             ));
         };
@@ -237,15 +238,15 @@ impl BatchScheduler {
             .and_then(|offset| Shard::new(offset / step + 1, count).ok())
             .ok_or_else(|| {
                 format!(
-                    "{} is {task}, which is none of {count} tasks numbered from {first} by {step} (`--shard i/n` says it \
-                     directly)",
+                    "{} is {task}, which is not one of {count} tasks numbered from {first} in steps of {step} (use \
+                        `--shard i/n` to set the shard explicitly)",
                     self.index
                 )
             })?;
-        if count == 1 && another {
+        if count == 1 && already_detected {
             return Ok(Some(shard));
         }
-        agrees(self.index, shard, shards).map(Some)
+        check_shard_count(self.index, shard, shards).map(Some)
     }
 }
 
@@ -253,7 +254,7 @@ impl BatchScheduler {
 mod tests {
     use super::*;
 
-    /// Variables, `--shards`, and what comes of them.
+    /// Environment variables, the value of `--shards`, and the expected result.
     type Case<'a> = (&'a [(&'a str, &'a str)], Option<u32>, &'a str);
 
     fn auto(variables: &[(&str, &str)], shards: Option<u32>) -> Result<String, String> {
@@ -265,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn every_scheduler_says_which_shard_it_is() {
+    fn detects_shard_for_every_scheduler() {
         let slurm = [
             ("SLURM_ARRAY_TASK_ID", "12"),
             ("SLURM_ARRAY_TASK_MIN", "10"),
@@ -318,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn one_rank_in_a_task_of_an_array_is_no_contradiction() {
+    fn single_mpi_rank_in_array_task_is_not_a_conflict() {
         let both = [
             ("SLURM_ARRAY_TASK_ID", "2"),
             ("SLURM_ARRAY_TASK_MIN", "1"),
@@ -332,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn contradictions_and_what_says_too_little_are_errors() {
+    fn rejects_conflicting_or_incomplete_variables() {
         let slurm = |id: &'static str| {
             [
                 ("SLURM_ARRAY_TASK_ID", id),
@@ -344,27 +345,27 @@ mod tests {
         mixed.extend([("OMPI_COMM_WORLD_RANK", "0"), ("OMPI_COMM_WORLD_SIZE", "8")]);
         let (two, seven) = (slurm("2"), slurm("7"));
         let table: [Case<'_>; 9] = [
-            (&[], None, "nothing says which shard this is"),
+            (&[], None, "cannot determine the shard"),
             (&[("HQ_TASK_ID", "3")], None, "add `--shards n`"),
             (
                 &[("HQ_TASK_ID", "0")],
                 Some(8),
-                "none of 8 tasks numbered from 1",
+                "not one of 8 tasks numbered from 1",
             ),
-            (&[("HQ_TASK_ID", "x")], Some(8), "no number of a task"),
+            (&[("HQ_TASK_ID", "x")], Some(8), "not a task index"),
             (&[("STORMGLASS_SHARD", "9/8")], None, "no shard 9 of 8"),
             (
                 &[("STORMGLASS_SHARD", "3/8")],
                 Some(4),
-                "--shards that there are 4",
+                "--shards specifies 4",
             ),
             (
                 &two,
                 Some(8),
-                "there are 4 shards, and --shards that there are 8",
+                "specifies 4 shards, but --shards specifies 8",
             ),
-            (&seven, None, "none of 4 tasks"),
-            (&mixed, None, "STORMGLASS_SHARD=i/n decides"),
+            (&seven, None, "not one of 4 tasks"),
+            (&mixed, None, "set STORMGLASS_SHARD=i/n to override"),
         ];
         for (variables, shards, expected) in table {
             let error = auto(variables, shards).unwrap_err();
@@ -373,11 +374,11 @@ mod tests {
     }
 
     #[test]
-    fn shards_share_out_everything_once() {
+    fn each_run_belongs_to_exactly_one_shard() {
         for count in 1..6 {
-            for place in 0..50 {
-                let owners =
-                    (1..=count).filter(|index| Shard::new(*index, count).unwrap().has(place));
+            for run_index in 0..50 {
+                let owners = (1..=count)
+                    .filter(|index| Shard::new(*index, count).unwrap().contains(run_index));
                 assert_eq!(owners.count(), 1);
             }
         }

@@ -1,12 +1,13 @@
-//! The file of one shard: the runs that it has done so far. It is only appended to; users call it a part of the sweep.
+//! Shard files: append-only logs of the runs that a shard has completed. User-facing messages call them parts of a
+//! sweep.
 //!
-//! Its first line says which sweep it belongs to and lists the ids of all runs, so that parts can be merged wherever they
-//! come from. Each further line is a run. If a shard is killed it may leave a line without an end: readers ignore that line, and the
-//! next process that continues the shard removes it.
+//! The first line identifies the sweep and lists all run IDs, so shard files from any machine can be merged. Each later
+//! line is one run. A killed shard may leave an unterminated line. Readers ignore that line, and the next process that
+//! resumes the shard truncates it.
 //!
-//! The first line and each row name the build of the program that made them, a hash of its executable. When another build
-//! goes on with a part it says so in a line, `{"build":"4f1a90c2"}`, and does all runs itself. From then on the part is its
-//! own. The rows of the build before stay, and count again should that one go on.
+//! The header and each row record the build that wrote them, as a hash of the executable. When a different build
+//! resumes the file, it appends a marker such as `{"build":"4f1a90c2"}`, becomes the file's current build, and repeats
+//! all runs. Rows from the earlier build remain in the file and are reused if that build resumes it again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions};
@@ -16,77 +17,77 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::plan::{Description, Plan};
-use super::row::Row;
+use super::plan::{Plan, SweepDescription};
+use super::row::RunRow;
 
-/// So many lines are forced to the disk together; in a long part a sixteenth of all, as its runs are likely to be short.
-const BATCH: u32 = 32;
+/// Minimum number of rows per fsync. In a long file, the batch grows to 1/16 of the rows appended so far, because the
+/// runs are probably short.
+const SYNC_BATCH: u32 = 32;
 
 /// The first line of the file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-struct Header {
+struct ShardHeader {
     #[serde(default)]
     build: String,
-    sweep: Description,
+    sweep: SweepDescription,
     ids: Vec<String>,
 }
 
-/// The line with which another build goes on.
+/// The marker line that a different build appends when it resumes the file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Successor {
+struct BuildMarker {
     build: String,
 }
 
-/// The contents of the file.
+/// The parsed contents of a shard file.
 #[derive(Clone, Debug)]
-pub struct Contents {
-    /// Which sweep it belongs to.
-    pub description: Description,
-    /// The ids of all its runs, in order.
+pub struct ShardContents {
+    /// The sweep that the file belongs to.
+    pub description: SweepDescription,
+    /// IDs of all runs of the sweep, in plan order.
     pub ids: Vec<String>,
-    /// The build that went on with it last; "" if that is not said.
+    /// The last build that resumed the file. Empty if none is recorded.
     pub build: String,
-    /// The rows that are there, each with the build that made it.
-    pub rows: Vec<(Row, String)>,
-    /// How many bytes belong to whole lines.
-    pub sound: u64,
+    /// Completed rows, each with the build that produced it.
+    pub rows: Vec<(RunRow, String)>,
+    /// Length in bytes of the complete lines.
+    pub valid_len: u64,
 }
 
-/// Why parts do not go together.
+/// An error from reading, writing or merging shard files.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Conflict {
-    /// Something is no part, or of another sweep or version.
-    Foreign(String),
-    /// Parts were made by different builds of the program: each build with its parts.
-    Builds(Vec<(String, Vec<String>)>),
-    /// Two parts have different rows of the same run.
+pub enum ShardError {
+    /// The file is not a shard file, or belongs to another sweep or version.
+    Incompatible(String),
+    /// The files were written by different builds. Lists each build with its files.
+    BuildMismatch(Vec<(String, Vec<String>)>),
+    /// Two files have different rows for the same run.
     Contradiction(String),
-    /// The file system would not.
+    /// An I/O operation failed.
     Io(String),
 }
 
-/// Reads the bytes of a part called `name`. `None` if not even its first line is whole.
+/// Parses the shard file called `name`. Returns `None` if its first line is incomplete.
 ///
 /// # Errors
-/// If it is no part.
-pub fn read(name: &str, bytes: &[u8]) -> Result<Option<Contents>, Conflict> {
-    let foreign = |why: &str| Conflict::Foreign(format!("{name}: {why}"));
-    let whole = bytes
+/// Fails if the bytes are not a valid shard file.
+pub fn read(name: &str, bytes: &[u8]) -> Result<Option<ShardContents>, ShardError> {
+    let foreign = |why: &str| ShardError::Incompatible(format!("{name}: {why}"));
+    let complete_len = bytes
         .iter()
         .rposition(|byte| *byte == b'\n')
         .map_or(0, |at| at + 1);
-    if whole == 0 {
+    if complete_len == 0 {
         return Ok(None);
     }
     let text =
-        std::str::from_utf8(&bytes[..whole]).map_err(|_| foreign("this is no part of a sweep"))?;
+        std::str::from_utf8(&bytes[..complete_len]).map_err(|_| foreign("not a shard file"))?;
     let mut lines = text.lines();
     let header = lines.next().unwrap_or_default();
-    let header: Header = serde_json::from_str(header).map_err(|_| {
-        foreign("this is no part of a sweep, or one of another version of Stormglass")
-    })?;
-    let Header {
+    let header: ShardHeader = serde_json::from_str(header)
+        .map_err(|_| foreign("not a shard file, or written by another version of Stormglass"))?;
+    let ShardHeader {
         mut build,
         sweep,
         ids,
@@ -94,37 +95,38 @@ pub fn read(name: &str, bytes: &[u8]) -> Result<Option<Contents>, Conflict> {
     let known: BTreeSet<&str> = ids.iter().map(String::as_str).collect();
     let (mut rows, mut names) = (Vec::new(), Arc::default());
     for (number, line) in lines.enumerate() {
-        let row = Row::parse_with_build(line).filter(|(row, _)| known.contains(row.id().as_str()));
-        if let Some((row, by)) = row {
-            rows.push((row.sharing(&mut names), by));
-        } else if let Ok(successor) = serde_json::from_str::<Successor>(line) {
+        let row =
+            RunRow::parse_with_build(line).filter(|(row, _)| known.contains(row.id().as_str()));
+        if let Some((row, row_build)) = row {
+            rows.push((row.share_names(&mut names), row_build));
+        } else if let Ok(successor) = serde_json::from_str::<BuildMarker>(line) {
             build = successor.build;
         } else {
             return Err(foreign(&format!(
-                "line {} is no run of this sweep",
+                "line {} is not a run of this sweep",
                 number + 2
             )));
         }
     }
-    Ok(Some(Contents {
+    Ok(Some(ShardContents {
         description: sweep,
         ids,
         build,
         rows,
-        sound: whole as u64,
+        valid_len: complete_len as u64,
     }))
 }
 
-/// The runs that were done before, by their ids.
+/// IDs of the runs that are already complete.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Done {
-    /// Those that this build has done: they need not be done again.
-    pub here: BTreeSet<String>,
-    /// Those that another build has done. Some may be in both.
-    pub elsewhere: BTreeSet<String>,
+pub struct CompletedRuns {
+    /// Runs completed by the current build, which can be skipped.
+    pub current_build: BTreeSet<String>,
+    /// Runs completed by other builds. A run may be in both sets.
+    pub other_builds: BTreeSet<String>,
 }
 
-/// The file while a shard writes it.
+/// A shard file that is open for appending.
 #[derive(Debug)]
 pub struct ShardFile {
     path: PathBuf,
@@ -135,21 +137,25 @@ pub struct ShardFile {
 }
 
 impl ShardFile {
-    /// Opens the file at `path`, which may be there already, for this build of the program, and tells which runs it has.
+    /// Opens or creates the shard file at `path` for `build`, and returns it with the runs that it already contains.
     ///
     /// # Errors
-    /// If it is of another sweep, or cannot be written.
-    pub fn open(path: &Path, plan: &Plan, build: &str) -> Result<(ShardFile, Done), Conflict> {
-        let trouble = |error: io::Error| Conflict::Io(format!("{}: {error}", path.display()));
-        if let Some(folder) = path.parent() {
-            fs::create_dir_all(folder).map_err(trouble)?;
+    /// Fails if the file belongs to another sweep or cannot be written.
+    pub fn open(
+        path: &Path,
+        plan: &Plan,
+        build: &str,
+    ) -> Result<(ShardFile, CompletedRuns), ShardError> {
+        let io_error = |error: io::Error| ShardError::Io(format!("{}: {error}", path.display()));
+        if let Some(directory) = path.parent() {
+            fs::create_dir_all(directory).map_err(io_error)?;
         }
         let bytes = match fs::read(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
-            read => read.map_err(trouble)?,
+            read => read.map_err(io_error)?,
         };
-        let there = read(&path.display().to_string(), &bytes)?;
-        let header = Header {
+        let existing = read(&path.display().to_string(), &bytes)?;
+        let header = ShardHeader {
             build: build.to_owned(),
             sweep: plan.description.clone(),
             ids: plan.ids(),
@@ -158,7 +164,7 @@ impl ShardFile {
             .create(true)
             .append(true)
             .open(path)
-            .map_err(trouble)?;
+            .map_err(io_error)?;
         // Windows cannot truncate a file through a handle that was opened for appending.
         let truncate = |length| OpenOptions::new().write(true).open(path)?.set_len(length);
         let mut part = ShardFile {
@@ -168,32 +174,35 @@ impl ShardFile {
             unsynced: 0,
             appended: 0,
         };
-        let mut done = Done::default();
-        match there {
-            Some(there) => {
-                if there.description != header.sweep || there.ids != header.ids {
-                    let text = format!("{}: this is a part of another sweep", path.display());
-                    return Err(Conflict::Foreign(text));
+        let mut done = CompletedRuns::default();
+        match existing {
+            Some(existing) => {
+                if existing.description != header.sweep || existing.ids != header.ids {
+                    let text = format!(
+                        "{}: this shard file belongs to another sweep",
+                        path.display()
+                    );
+                    return Err(ShardError::Incompatible(text));
                 }
-                if there.sound < bytes.len() as u64 {
-                    truncate(there.sound).map_err(trouble)?;
+                if existing.valid_len < bytes.len() as u64 {
+                    truncate(existing.valid_len).map_err(io_error)?;
                 }
-                if there.build != build {
+                if existing.build != build {
                     let build = build.to_owned();
-                    part.head(&Successor { build })?;
+                    part.append_metadata(&BuildMarker { build })?;
                 }
-                for (row, by) in there.rows {
-                    let of = if by == build {
-                        &mut done.here
+                for (row, row_build) in existing.rows {
+                    let of = if row_build == build {
+                        &mut done.current_build
                     } else {
-                        &mut done.elsewhere
+                        &mut done.other_builds
                     };
                     of.insert(row.id());
                 }
             }
             None => {
-                truncate(0).map_err(trouble)?;
-                part.head(&header)?;
+                truncate(0).map_err(io_error)?;
+                part.append_metadata(&header)?;
             }
         }
         part.sync()?;
@@ -203,77 +212,81 @@ impl ShardFile {
     /// Appends a row.
     ///
     /// # Errors
-    /// If it cannot be written.
-    pub fn append(&mut self, row: &Row) -> Result<(), Conflict> {
-        self.line(row.line_by(&self.build))?;
+    /// Fails if the write fails.
+    pub fn append(&mut self, row: &RunRow) -> Result<(), ShardError> {
+        self.append_line(row.line_with_build(&self.build))?;
         self.unsynced += 1;
         self.appended = self.appended.saturating_add(1);
-        if self.unsynced >= BATCH.max(self.appended / 16) {
+        if self.unsynced >= SYNC_BATCH.max(self.appended / 16) {
             self.sync()?;
         }
         Ok(())
     }
 
-    /// Appends a line that is no row.
-    fn head(&mut self, head: &impl Serialize) -> Result<(), Conflict> {
+    /// Appends a header or build marker line.
+    fn append_metadata(&mut self, head: &impl Serialize) -> Result<(), ShardError> {
         let text = serde_json::to_string(head);
-        let text = text.map_err(|error| Conflict::Io(format!("{}: {error}", self.path.display())));
-        self.line(text?)
+        let text =
+            text.map_err(|error| ShardError::Io(format!("{}: {error}", self.path.display())));
+        self.append_line(text?)
     }
 
-    fn line(&mut self, mut text: String) -> Result<(), Conflict> {
+    fn append_line(&mut self, mut text: String) -> Result<(), ShardError> {
         text.push('\n');
         let written = self.file.write_all(text.as_bytes());
-        written.map_err(|error| Conflict::Io(format!("{}: {error}", self.path.display())))
+        written.map_err(|error| ShardError::Io(format!("{}: {error}", self.path.display())))
     }
 
-    /// Forces everything to the disk.
+    /// Flushes all appended data to disk.
     ///
     /// # Errors
-    /// If it cannot be written.
-    pub fn sync(&mut self) -> Result<(), Conflict> {
+    /// Fails if the fsync fails.
+    pub fn sync(&mut self) -> Result<(), ShardError> {
         self.unsynced = 0;
         let synced = self.file.sync_data();
-        synced.map_err(|error| Conflict::Io(format!("{}: {error}", self.path.display())))
+        synced.map_err(|error| ShardError::Io(format!("{}: {error}", self.path.display())))
     }
 }
 
-/// Whose rows are taken, where several builds of the program have worked on a sweep.
+/// The policy for selecting rows when several builds have worked on a sweep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Builds<'a> {
-    /// Those of this one. The others' are as good as missing.
+    /// Uses only rows from this build and treats all others as missing.
     Only(&'a str),
-    /// Those of the build that went on with each part last, which has to be the same for all.
+    /// Uses rows from the last build that resumed each file. All files must have the same last build.
     Same,
-    /// Those of the build that went on with each part last, whichever it is.
+    /// Uses rows from the last build that resumed each file, even if those builds differ.
     Mixed,
 }
 
-/// What parts have together.
+/// The result of merging shard files.
 #[derive(Clone, Debug)]
-pub struct Merged {
-    /// The sweep.
-    pub description: Description,
-    /// The builds of the program that made the rows.
+pub struct MergedSweep {
+    /// Sweep metadata.
+    pub description: SweepDescription,
+    /// The builds that produced the rows.
     pub builds: Vec<String>,
-    /// The rows that are there, in the order of the plan.
-    pub rows: Vec<Row>,
-    /// The ids of the runs that are not, in the same order.
+    /// Completed rows, in plan order.
+    pub rows: Vec<RunRow>,
+    /// IDs of the runs that have no row, in plan order.
     pub missing: Vec<String>,
-    /// The ids of those that are there of a build whose rows are not taken. Some may be there of another.
-    pub passed_over: BTreeSet<String>,
+    /// IDs of the runs that have a row from an excluded build. They may also have a row from a selected build.
+    pub excluded: BTreeSet<String>,
 }
 
-/// Puts parts together, each with its name. `None` if none of them has anything.
+/// Merges shard files, given as pairs of name and contents. Returns `None` if no file has a complete header.
 ///
 /// # Errors
-/// If they do not go together.
-pub fn merge(parts: &[(String, Vec<u8>)], builds: Builds<'_>) -> Result<Option<Merged>, Conflict> {
-    let mut first: Option<(&str, Contents)> = None;
-    // By build and id, with the name of the part.
-    let mut rows: BTreeMap<(String, String), (Row, &str)> = BTreeMap::new();
+/// Fails if a file is invalid or the files are incompatible.
+pub fn merge(
+    parts: &[(String, Vec<u8>)],
+    builds: Builds<'_>,
+) -> Result<Option<MergedSweep>, ShardError> {
+    let mut first: Option<(&str, ShardContents)> = None;
+    // Maps (build, run ID) to the row and the name of its file.
+    let mut rows: BTreeMap<(String, String), (RunRow, &str)> = BTreeMap::new();
     let mut of_builds: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    let mut passed_over = BTreeSet::new();
+    let mut excluded = BTreeSet::new();
     let is_taken = |build: &str| !matches!(builds, Builds::Only(only) if only != build);
     for (name, bytes) in parts {
         let Some(mut part) = read(name, bytes)? else {
@@ -286,13 +299,13 @@ pub fn merge(parts: &[(String, Vec<u8>)], builds: Builds<'_>) -> Result<Option<M
         for (row, build) in std::mem::take(&mut part.rows) {
             let id = row.id();
             if !is_taken(&build) {
-                passed_over.insert(id);
+                excluded.insert(id);
                 continue;
             }
             match rows.get(&(build.clone(), id.clone())) {
                 Some((known, of)) if *known != row => {
-                    let text = format!("{of} and {name} have different results of run {id}");
-                    return Err(Conflict::Contradiction(text));
+                    let text = format!("{of} and {name} have different results for run {id}");
+                    return Err(ShardError::Contradiction(text));
                 }
                 Some(_) => {}
                 None => {
@@ -307,7 +320,7 @@ pub fn merge(parts: &[(String, Vec<u8>)], builds: Builds<'_>) -> Result<Option<M
     }
     let Some((
         _,
-        Contents {
+        ShardContents {
             description, ids, ..
         },
     )) = first
@@ -317,21 +330,21 @@ pub fn merge(parts: &[(String, Vec<u8>)], builds: Builds<'_>) -> Result<Option<M
     let taken: Vec<String> = match builds {
         Builds::Only(build) => vec![build.to_owned()],
         Builds::Same if of_builds.len() > 1 => {
-            return Err(Conflict::Builds(of_builds.into_iter().collect()));
+            return Err(ShardError::BuildMismatch(of_builds.into_iter().collect()));
         }
         Builds::Same | Builds::Mixed => of_builds.into_keys().collect(),
     };
-    let mut by_id: BTreeMap<String, (Row, &str)> = BTreeMap::new();
+    let mut by_id: BTreeMap<String, (RunRow, &str)> = BTreeMap::new();
     for ((build, id), (row, name)) in rows {
         if !taken.contains(&build) {
-            passed_over.insert(id);
+            excluded.insert(id);
             continue;
         }
         match by_id.get(&id) {
             Some((known, of)) if *known != row => {
-                return Err(Conflict::Foreign(format!(
-                    "{of} and {name} are of different builds of the program, which have different results of run {id}: \
-                     merge the parts of one of them"
+                return Err(ShardError::Incompatible(format!(
+                    "{of} and {name} come from different builds and have different results for run {id}; merge \
+                        shard files from only one build"
                 )));
             }
             Some(_) => {}
@@ -347,16 +360,21 @@ pub fn merge(parts: &[(String, Vec<u8>)], builds: Builds<'_>) -> Result<Option<M
             None => missing.push(id),
         }
     }
-    Ok(Some(Merged {
+    Ok(Some(MergedSweep {
         description,
         builds: taken,
         rows,
         missing,
-        passed_over,
+        excluded,
     }))
 }
 
-fn same_sweep(of: &str, known: &Contents, name: &str, part: &Contents) -> Result<(), Conflict> {
+fn same_sweep(
+    of: &str,
+    known: &ShardContents,
+    name: &str,
+    part: &ShardContents,
+) -> Result<(), ShardError> {
     let (a, b) = (&known.description, &part.description);
     let difference = if a.model_version != b.model_version {
         format!("model versions {} and {}", a.model_version, b.model_version)
@@ -366,12 +384,12 @@ fn same_sweep(of: &str, known: &Contents, name: &str, part: &Contents) -> Result
             a.scenario_hash, a.scenario, b.scenario_hash, b.scenario
         )
     } else if a != b || known.ids != part.ids {
-        "descriptions that differ".to_owned()
+        "the sweep descriptions differ".to_owned()
     } else {
         return Ok(());
     };
-    Err(Conflict::Foreign(format!(
-        "{of} and {name} do not go together: {difference}"
+    Err(ShardError::Incompatible(format!(
+        "{of} and {name} cannot be merged: {difference}"
     )))
 }
 
@@ -379,7 +397,7 @@ fn same_sweep(of: &str, known: &Contents, name: &str, part: &Contents) -> Result
 mod tests {
     use super::*;
 
-    /// The first line of a part of a sweep with the runs a, b and c.
+    /// Returns the header line for a sweep with runs a, b and c.
     fn head(build: &str) -> String {
         let sweep = r#"{"stormglass":"0.1.0","format":1,"model_version":2,"scenario":"s","scenario_hash":"0","protocol":"P","about":"","axes":[],"seeds":3,"variants":[""],"points":1,"runs":3,"expect":[]}"#;
         format!("{{\"build\":\"{build}\",\"sweep\":{sweep},\"ids\":[\"a\",\"b\",\"c\"]}}\n")
@@ -389,41 +407,41 @@ mod tests {
         format!("{{\"build\":\"{build}\"}}\n")
     }
 
-    fn row(id: &str, messages: u32) -> Row {
+    fn row(id: &str, messages: u32) -> RunRow {
         let line = format!(
             r#"{{"run":"{id}","point":0,"replicate":0,"seed":1,"variant":"","protocol":"P","verdict":"pass","unreached":null,"messages":{messages}}}"#
         );
-        Row::parse(&line).expect("a row")
+        RunRow::parse(&line).expect("a row")
     }
 
     fn rows(build: &str, ids: &[&str], messages: u32) -> String {
-        let line = |id: &&str| format!("{}\n", row(id, messages).line_by(build));
+        let line = |id: &&str| format!("{}\n", row(id, messages).line_with_build(build));
         ids.iter().map(line).collect()
     }
 
-    fn merged(parts: &[(&str, String)], builds: Builds<'_>) -> Result<Merged, Conflict> {
+    fn merged(parts: &[(&str, String)], builds: Builds<'_>) -> Result<MergedSweep, ShardError> {
         let parts: Vec<(String, Vec<u8>)> = parts
             .iter()
             .map(|(name, text)| ((*name).to_owned(), text.clone().into_bytes()))
             .collect();
-        merge(&parts, builds).map(|merged| merged.expect("there are parts"))
+        merge(&parts, builds).map(|merged| merged.expect("there is at least one shard file"))
     }
 
-    /// Else the tables of a sweep would have a column that says the same in every row.
+    /// Otherwise the final tables would have a column with the same value in every row.
     #[test]
-    fn the_build_stands_in_the_lines_of_a_part_and_in_no_row() {
-        let line = row("a", 2).line_by("old");
+    fn build_is_stored_in_shard_file_but_not_in_row() {
+        let line = row("a", 2).line_with_build("old");
         assert!(line.ends_with(r#""messages":2,"build":"old"}"#), "{line}");
-        let read = Row::parse_with_build(&line);
+        let read = RunRow::parse_with_build(&line);
         assert_eq!(read, Some((row("a", 2), "old".to_owned())));
-        // Parts that were written before there were builds can be read.
-        let read = Row::parse_with_build(&row("a", 2).line());
+        // Older shard files without a build column are still readable.
+        let read = RunRow::parse_with_build(&row("a", 2).line());
         assert_eq!(read, Some((row("a", 2), String::new())));
     }
 
-    /// After a change of the protocol the rows of before would say that nothing has changed.
+    /// Stale rows would hide the effect of a change to the protocol.
     #[test]
-    fn a_build_takes_its_own_rows_only() {
+    fn build_reuses_only_its_own_rows() {
         let part = [
             head("old"),
             rows("old", &["a", "b"], 2),
@@ -437,11 +455,11 @@ mod tests {
             (new.missing, new.builds),
             (texts(&["b", "c"]), texts(&["new"]))
         );
-        assert_eq!(new.passed_over.into_iter().collect::<Vec<_>>(), ["a", "b"]);
-        // Whoever goes back to the old build finds its rows.
+        assert_eq!(new.excluded.into_iter().collect::<Vec<_>>(), ["a", "b"]);
+        // Switching back to the old build reuses its rows.
         let old = merged(&parts, Builds::Only("old")).expect("sound");
         assert_eq!(old.rows, [row("a", 2), row("b", 2)]);
-        // To anybody else the part is that of the build that went on with it.
+        // Without an explicit build, the file belongs to the last build that resumed it.
         let same = merged(&parts, Builds::Same).expect("sound");
         assert_eq!((same.rows, same.builds), (new.rows, texts(&["new"])));
     }
@@ -451,7 +469,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_of_different_builds_are_merged_only_on_request() {
+    fn different_builds_are_merged_only_on_request() {
         let one = ("one", head("old") + &rows("old", &["a", "b"], 2));
         let two = ("two", head("new") + &rows("new", &["b", "c"], 2));
         let empty = ("empty", head("other"));
@@ -460,17 +478,17 @@ mod tests {
         let of = |build: &str, part: &str| (build.to_owned(), texts(&[part]));
         assert_eq!(
             conflict,
-            Conflict::Builds(vec![of("new", "two"), of("old", "one")])
+            ShardError::BuildMismatch(vec![of("new", "two"), of("old", "one")])
         );
         let mixed = merged(&parts, Builds::Mixed).expect("they agree on b");
         assert_eq!(mixed.rows, [row("a", 2), row("b", 2), row("c", 2)]);
         assert_eq!(mixed.builds, ["new", "old"]);
 
-        // Where builds differ in what they find there is nothing to mix; but no build contradicts itself.
+        // Builds with different results cannot be mixed. That is not a contradiction, which requires a single build.
         let other = ("two", head("new") + &rows("new", &["b", "c"], 3));
         let conflict = merged(&[one, other], Builds::Mixed).expect_err("they differ in b");
         assert!(
-            matches!(&conflict, Conflict::Foreign(text) if text.contains("different results of run b")),
+            matches!(&conflict, ShardError::Incompatible(text) if text.contains("different results for run b")),
             "{conflict:?}"
         );
     }

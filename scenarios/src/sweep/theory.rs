@@ -1,36 +1,38 @@
-//! What the literature says of a point: what its messages cost, and what the file says.
+//! Theoretical predictions for a sweep point, from the scenario file and from the protocol's documented message
+//! complexity.
 
 use super::plan::Theory;
 use crate::format::{
-    Entry, Messages, NodeSet, Overrides, PredictedValues, Prediction, Scenario, Schedule, SourceId,
-    Sources, Sweep, Value, bound, formula, read,
+    MessageComplexity, NodeSet, Overrides, PredictedValues, Prediction, RegistryEntry,
+    RequestSchedule, Scenario, SourceId, Sources, Sweep, Value, bound, formula, read,
 };
 use crate::overlay::Shape;
 use sim_core::kernel::id::NodeId;
 
-/// A metric, what is said of it, and how much that is at a point.
-type Line = (String, Option<Theory>, Option<f64>);
+/// A metric name, its prediction, and the predicted value at one point.
+type MetricPrediction = (String, Option<Theory>, Option<f64>);
 
-/// What is said of a point: by the file, of the scenario itself and no variant of it; for messages else by the protocol's cost.
-pub(super) fn at(
+/// Returns the predictions for a point. Predictions from the file apply only to the base scenario, not to variants. If
+/// the file has none for `messages`, the protocol's documented cost is used.
+pub(super) fn predictions(
     sweep: &Sweep,
-    is_itself: bool,
+    is_base_scenario: bool,
     scenario: &Scenario,
     cost: Option<(String, f64)>,
-) -> Vec<Line> {
-    let mut lines: Vec<Line> = sweep
+) -> Vec<MetricPrediction> {
+    let mut lines: Vec<MetricPrediction> = sweep
         .theory
         .iter()
-        .map(|said| {
+        .map(|prediction| {
             let theory = Theory {
-                formula: match &said.figures {
+                formula: match &prediction.values {
                     PredictedValues::Formula(text) => text.clone(),
                     PredictedValues::Table(..) => String::new(),
                 },
                 source: sweep.source.clone(),
             };
-            let value = value(said, scenario).filter(|_| is_itself);
-            (said.metric.clone(), Some(theory), value)
+            let value = value(prediction, scenario).filter(|_| is_base_scenario);
+            (prediction.metric.clone(), Some(theory), value)
         })
         .collect();
     if lines.iter().all(|(metric, ..)| metric != "messages") {
@@ -44,15 +46,15 @@ pub(super) fn at(
     lines
 }
 
-fn value(said: &Prediction, scenario: &Scenario) -> Option<f64> {
-    match &said.figures {
+fn value(prediction: &Prediction, scenario: &Scenario) -> Option<f64> {
+    match &prediction.values {
         PredictedValues::Formula(text) => bound(text, &|name| param(scenario, name)),
         PredictedValues::Table(name, table) => {
             let here = param(scenario, name)?.number()?;
-            // Values of an axis are computed: a rounding is no other value.
+            // Axis values are computed, so allow for rounding errors.
             let near = |value: f64| (value - here).abs() <= 1e-9 * here.abs().max(1e-9);
             let found = table.iter().find(|(value, _)| near(*value));
-            found.map(|(_, figure)| *figure)
+            found.map(|(_, predicted)| *predicted)
         }
     }
 }
@@ -62,28 +64,29 @@ fn param(scenario: &Scenario, name: &str) -> Option<Value> {
     Some(Value::told(text))
 }
 
-/// The formula and its value, if the protocol states its cost exactly for the form that the scenario has, and nothing else
-/// is counted: every process a neighbour of every other, no acknowledgements of links, operations that end.
-pub(super) fn messages(
+/// Returns the formula and value of the expected message count. The protocol must document an exact cost for the
+/// scenario's configuration, and the run must send no other messages. That requires a complete graph, no link-level
+/// acknowledgments, and one-off requests.
+pub(super) fn expected_messages(
     sources: &Sources,
     file: SourceId,
     overrides: &Overrides,
     scenario: &Scenario,
-    registry: &[&dyn Entry],
+    registry: &[&dyn RegistryEntry],
 ) -> Option<(String, f64)> {
     let name = scenario.protocol_text.split('(').next()?;
-    let entry = registry.iter().find(|entry| entry.about().name == name)?;
-    let Messages::Exactly(costs) = entry.about().messages else {
+    let entry = registry.iter().find(|entry| entry.info().name == name)?;
+    let MessageComplexity::Exact(costs) = entry.info().messages else {
         return None;
     };
-    let bare =
-        scenario.links.is_assumed() || scenario.links.promise() == crate::format::Need::FairLoss;
+    let bare = scenario.links.is_assumed()
+        || scenario.links.guarantee() == crate::format::LinkGuarantee::FairLoss;
     if scenario.topology != Shape::Complete || !bare || scenario.workload.is_empty() {
         return None;
     }
-    let once = |job: &crate::format::Job| match (&job.schedule, &job.node) {
-        (Schedule::Once { .. }, NodeSet::One(node)) => {
-            scenario.protocol.costs_as_stated(NodeId(*node))
+    let once = |job: &crate::format::WorkloadEntry| match (&job.schedule, &job.node) {
+        (RequestSchedule::Once { .. }, NodeSet::One(node)) => {
+            scenario.protocol.has_documented_cost(NodeId(*node))
         }
         _ => false,
     };
@@ -102,7 +105,7 @@ pub(super) fn messages(
         read.is_some_and(|read| read.protocol_text == scenario.protocol_text)
     };
     let plain = costs.iter().filter(|cost| cost.kinds.is_empty());
-    let cost = plain.into_iter().find(|cost| same_form(cost.form))?;
+    let cost = plain.into_iter().find(|cost| same_form(cost.arguments))?;
     let known = |name: &str| (name == "n").then(|| f64::from(scenario.nodes));
     #[expect(clippy::cast_precision_loss, reason = "a number of lines of a file")]
     let operations = scenario.workload.len() as f64;
@@ -115,15 +118,15 @@ pub(super) fn messages(
     Some((text, value))
 }
 
-/// Does nothing stand outside brackets that binds less than a product?
+/// Returns whether the formula has no `+` or `-` outside parentheses.
 fn is_product(formula: &str) -> bool {
     let mut depth = 0_i32;
-    formula.chars().all(|letter| {
-        depth += match letter {
+    formula.chars().all(|character| {
+        depth += match character {
             '(' => 1,
             ')' => -1,
             _ => 0,
         };
-        depth > 0 || !matches!(letter, '+' | '-')
+        depth > 0 || !matches!(character, '+' | '-')
     })
 }

@@ -1,70 +1,72 @@
-//! What was not as it should be in the runs of a point, and in which of them.
+//! Groups the violated and inconclusive assertions of a point with the runs they occurred in.
 
-use super::points::Point;
-use super::row::{AND, Row, UNDECIDED, VERDICT, VIOLATED};
+use super::points::SweepPoint;
+use super::row::{INCONCLUSIVE, RunRow, SEPARATOR, VERDICT, VIOLATED};
 
-/// How the runs of a point came out.
+/// Verdict counts for the runs of a point.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Tally {
-    /// All was as it should be.
+pub struct VerdictCounts {
+    /// Number of runs that passed.
     pub passed: usize,
-    /// Something was violated, or the protocol panicked.
+    /// Number of runs with a violation or a protocol panic.
     pub failed: usize,
-    /// Nothing was, but not all was decided.
-    pub undecided: usize,
+    /// Number of inconclusive runs.
+    pub inconclusive: usize,
 }
 
-/// One thing that was not as it should be in some runs of a point.
+/// An assertion that was violated or inconclusive in some runs of a point.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unmet<'r> {
-    /// A property, another expectation as it is written, or how the runs ended if none says more: `panicked`.
-    pub what: String,
-    /// It was violated, and not only undecided.
-    pub is_certain: bool,
-    /// The runs, in order; at least one.
-    pub rows: Vec<&'r Row>,
+pub struct UnmetAssertion<'r> {
+    /// The property name or the assertion text. If no assertion explains the outcome, this is the run verdict, such as
+    /// `panicked`.
+    pub subject: String,
+    /// Whether the assertion was violated rather than inconclusive.
+    pub is_violation: bool,
+    /// The affected runs, in order. Never empty.
+    pub rows: Vec<&'r RunRow>,
 }
 
-impl<'r> Point<'r> {
-    /// How its runs came out.
+impl<'r> SweepPoint<'r> {
+    /// Counts the point's runs by verdict.
     #[must_use]
-    pub fn tally(&self) -> Tally {
-        let mut tally = Tally::default();
+    pub fn tally(&self) -> VerdictCounts {
+        let mut tally = VerdictCounts::default();
         for row in &self.rows {
             match row.is_failure() {
                 None => tally.passed += 1,
                 Some(true) => tally.failed += 1,
-                Some(false) => tally.undecided += 1,
+                Some(false) => tally.inconclusive += 1,
             }
         }
         tally
     }
 
-    /// What was not as it should be, what was violated first.
+    /// Returns the unmet assertions, violations first.
     #[must_use]
-    pub fn unmet(&self) -> Vec<Unmet<'r>> {
-        let mut unmet: Vec<Unmet<'r>> = Vec::new();
+    pub fn unmet(&self) -> Vec<UnmetAssertion<'r>> {
+        let mut unmet: Vec<UnmetAssertion<'r>> = Vec::new();
         for row in self.rows.iter().copied() {
-            for (what, is_certain) in row.unmet() {
-                let same =
-                    |known: &&mut Unmet<'r>| known.what == what && known.is_certain == is_certain;
+            for (subject, is_violation) in row.unmet() {
+                let same = |known: &&mut UnmetAssertion<'r>| {
+                    known.subject == subject && known.is_violation == is_violation
+                };
                 match unmet.iter_mut().find(same) {
                     Some(known) => known.rows.push(row),
-                    None => unmet.push(Unmet {
-                        what,
-                        is_certain,
+                    None => unmet.push(UnmetAssertion {
+                        subject,
+                        is_violation,
                         rows: vec![row],
                     }),
                 }
             }
         }
-        unmet.sort_by_key(|one| !one.is_certain);
+        unmet.sort_by_key(|one| !one.is_violation);
         unmet
     }
 }
 
-impl Row {
-    /// Did the run fail, and not only decide too little? `None` if it passed.
+impl RunRow {
+    /// Returns `Some(true)` if the run failed, `Some(false)` if it was inconclusive, and `None` if it passed.
     fn is_failure(&self) -> Option<bool> {
         match self.get(VERDICT).as_deref() {
             Some("pass") => None,
@@ -72,16 +74,16 @@ impl Row {
         }
     }
 
-    /// What was not as it should be, and whether that is certain.
+    /// Returns the run's unmet assertions, each with a flag that is set for violations.
     fn unmet(&self) -> Vec<(String, bool)> {
         let Some(is_failure) = self.is_failure() else {
             return Vec::new();
         };
         let mut unmet = Vec::new();
-        for (column, is_certain) in [(VIOLATED, true), (UNDECIDED, false)] {
+        for (column, is_violation) in [(VIOLATED, true), (INCONCLUSIVE, false)] {
             let names = self.get(column).unwrap_or_default();
-            let names = names.split(AND).filter(|name| !name.is_empty());
-            unmet.extend(names.map(|name| (name.to_owned(), is_certain)));
+            let names = names.split(SEPARATOR).filter(|name| !name.is_empty());
+            unmet.extend(names.map(|name| (name.to_owned(), is_violation)));
         }
         if unmet.is_empty() {
             let verdict = self.get(VERDICT).unwrap_or_default();
@@ -97,12 +99,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_broke_is_told_with_its_runs() {
+    fn unmet_assertions_list_their_runs() {
         let row = |seed: u32, rest: &str| {
             let line = format!(
                 r#"{{"run":"{seed}","point":0,"replicate":{seed},"seed":{seed},"variant":"","protocol":"P","verdict":{rest}}}"#
             );
-            Row::parse(&line).expect("a row")
+            RunRow::parse(&line).expect("a row")
         };
         let rows = [
             row(1, r#""pass","violated":null,"undecided":null"#),
@@ -119,18 +121,18 @@ mod tests {
             row(6, r#""inconclusive","violated":null,"undecided":null"#),
         ];
         let all = points(&rows);
-        let tally = Tally {
+        let tally = VerdictCounts {
             passed: 1,
             failed: 3,
-            undecided: 2,
+            inconclusive: 2,
         };
         assert_eq!(all[0].tally(), tally);
-        let told: Vec<(String, bool, Vec<String>)> = all[0]
+        let actual: Vec<(String, bool, Vec<String>)> = all[0]
             .unmet()
             .into_iter()
             .map(|one| {
                 let runs = one.rows.iter().map(|row| row.id()).collect();
-                (one.what, one.is_certain, runs)
+                (one.subject, one.is_violation, runs)
             })
             .collect();
         let expected = [
@@ -140,10 +142,10 @@ mod tests {
             ("agreement", false, &["2", "3"]),
             ("inconclusive", false, &["6"]),
         ];
-        let expected = expected.map(|(what, is_certain, runs)| {
+        let expected = expected.map(|(subject, is_violation, runs)| {
             let runs = runs.iter().map(|run| (*run).to_owned()).collect();
-            (what.to_owned(), is_certain, runs)
+            (subject.to_owned(), is_violation, runs)
         });
-        assert_eq!(told, expected);
+        assert_eq!(actual, expected);
     }
 }

@@ -1,4 +1,4 @@
-//! Frames: what is written and read at once.
+//! Checksummed frames, the unit in which trace files are written and read.
 //!
 //! ```text
 //! length of the body    u32, little-endian
@@ -9,33 +9,34 @@
 
 use std::io::{self, Read};
 
-/// Bytes before the body.
-const HEAD: usize = 12;
+/// Length in bytes of the prefix before the body.
+const PREFIX_LEN: usize = 12;
 
-/// What a frame holds.
+/// Frame kinds.
 pub(super) const HEADER: u8 = 0;
-pub(super) const PIECE: u8 = 1;
-pub(super) const ENDING: u8 = 2;
+pub(super) const CHUNK: u8 = 1;
+pub(super) const FOOTER: u8 = 2;
 
-/// Longest body, in bytes: of a piece some fifth of that is usual, a header names all faults.
+/// Maximum body length in bytes. A typical chunk needs about a fifth of this. The header must fit the names of all
+/// faults.
 const BODY_MAX: usize = 4 << 20;
 
-/// Room for a frame of this kind, to which its body is appended; see [`seal`].
-pub(super) fn begin(room: &mut Vec<u8>, kind: u8) {
-    room.clear();
-    room.extend([0; HEAD]);
-    room.push(kind);
+/// Starts a frame of the given kind in `buffer`. Append the body, then call [`seal`].
+pub(super) fn begin(buffer: &mut Vec<u8>, kind: u8) {
+    buffer.clear();
+    buffer.extend([0; PREFIX_LEN]);
+    buffer.push(kind);
 }
 
-/// Fills in what stands before the body.
+/// Fills in the length and the checksums.
 ///
 /// # Errors
-/// If the body is too long for any reader.
+/// Fails if the body exceeds the maximum length that readers accept.
 pub(super) fn seal(frame: &mut [u8]) -> io::Result<()> {
-    let (head, body) = frame.split_at_mut(HEAD);
+    let (head, body) = frame.split_at_mut(PREFIX_LEN);
     let length = u32::try_from(body.len()).ok();
     let Some(length) = length.filter(|_| body.len() <= BODY_MAX) else {
-        let text = "what is to be written at once is longer than 4 MiB";
+        let text = "the trace frame exceeds 4 MiB";
         return Err(io::Error::new(io::ErrorKind::InvalidInput, text));
     };
     let length = length.to_le_bytes();
@@ -45,45 +46,46 @@ pub(super) fn seal(frame: &mut [u8]) -> io::Result<()> {
     Ok(())
 }
 
-/// What came of looking for the next frame.
-pub(super) enum Next {
-    /// It has this many bytes with its head, and its body is in the room.
-    Whole(u64),
-    /// Nothing more was there.
-    Nothing,
-    /// A part of it was there.
-    Part,
-    /// It is not what was written.
-    Damaged(&'static str),
+/// The result of reading a frame.
+pub(super) enum FrameRead {
+    /// A complete frame of this many bytes, including the prefix. The body is in the buffer.
+    Complete(u64),
+    /// End of file at a frame boundary.
+    Eof,
+    /// End of file in the middle of a frame.
+    Truncated,
+    /// The frame failed a length or checksum check.
+    Corrupted(&'static str),
 }
 
-/// Reads the next frame; its body goes into `room`. Takes no more memory than there are bytes.
-pub(super) fn next(from: &mut impl Read, room: &mut Vec<u8>) -> io::Result<Next> {
-    room.clear();
-    from.by_ref().take(HEAD as u64).read_to_end(room)?;
-    if room.len() < HEAD {
-        return Ok(if room.is_empty() {
-            Next::Nothing
+/// Reads the body of the next frame into `buffer`. Memory use is bounded by the bytes actually read, not by the
+/// declared length.
+pub(super) fn next(from: &mut impl Read, buffer: &mut Vec<u8>) -> io::Result<FrameRead> {
+    buffer.clear();
+    from.by_ref().take(PREFIX_LEN as u64).read_to_end(buffer)?;
+    if buffer.len() < PREFIX_LEN {
+        return Ok(if buffer.is_empty() {
+            FrameRead::Eof
         } else {
-            Next::Part
+            FrameRead::Truncated
         });
     }
-    let word = |at: usize| [room[at], room[at + 1], room[at + 2], room[at + 3]];
-    let (length, sum) = (word(0), u32::from_le_bytes(word(8)));
+    let word = |at: usize| [buffer[at], buffer[at + 1], buffer[at + 2], buffer[at + 3]];
+    let (length, checksum) = (word(0), u32::from_le_bytes(word(8)));
     if crc32fast::hash(&length) != u32::from_le_bytes(word(4)) {
-        return Ok(Next::Damaged("its length is not the one that was written"));
+        return Ok(FrameRead::Corrupted("frame length checksum mismatch"));
     }
     let length = u32::from_le_bytes(length);
     if length as usize > BODY_MAX {
-        return Ok(Next::Damaged("it is longer than any that is written"));
+        return Ok(FrameRead::Corrupted("the frame exceeds the maximum length"));
     }
-    room.clear();
-    from.by_ref().take(u64::from(length)).read_to_end(room)?;
-    if room.len() < length as usize {
-        return Ok(Next::Part);
+    buffer.clear();
+    from.by_ref().take(u64::from(length)).read_to_end(buffer)?;
+    if buffer.len() < length as usize {
+        return Ok(FrameRead::Truncated);
     }
-    if crc32fast::hash(room) != sum {
-        return Ok(Next::Damaged("its bytes are not those that were written"));
+    if crc32fast::hash(buffer) != checksum {
+        return Ok(FrameRead::Corrupted("frame body checksum mismatch"));
     }
-    Ok(Next::Whole(HEAD as u64 + u64::from(length)))
+    Ok(FrameRead::Complete(PREFIX_LEN as u64 + u64::from(length)))
 }

@@ -1,4 +1,4 @@
-//! Trace files: the events of a run on disk, written while it goes on, in bounded memory whatever its length.
+//! Trace files. The events of a run are streamed to disk in bounded memory, regardless of the run's length.
 //!
 //! ```text
 //! stormglass.trace/2 ⏎      the version of the file
@@ -7,12 +7,12 @@
 //! frame                     the end: fingerprint, how many events were left out
 //! ```
 //!
-//! A frame is its length and two checksums (`frame.rs`). Every piece can be read by itself (`piece.rs`): a file whose run was
-//! killed is good up to its last whole piece, and no reader ever needs more than one in memory. The bytes are a function of
-//! the run, on every machine.
+//! Each frame starts with its length and two checksums (`frame.rs`). Each chunk of events can be decoded independently
+//! (`chunk.rs`), so the file of a killed run is valid up to its last complete chunk, and a reader needs only one chunk
+//! in memory. The same run produces the same bytes on every machine.
 
+mod chunk;
 mod frame;
-mod piece;
 mod read;
 #[cfg(test)]
 mod tests;
@@ -27,36 +27,36 @@ use sim_core::trace::MODEL_VERSION;
 use crate::format::Scenario;
 use crate::run::fault_names;
 
-pub use read::{Reader, Whole};
-pub use write::Writer;
+pub use read::{LoadedTrace, TraceReader};
+pub use write::TraceWriter;
 
-/// What every trace file begins with, and the version of this one.
-const NAME: &str = "stormglass.trace/";
+/// Magic prefix of every trace file. The format version follows it.
+const MAGIC: &str = "stormglass.trace/";
 const VERSION: &str = "2";
 
-/// More events than this are not read into memory together: they take some 64 bytes each.
-pub const WHOLE_MAX: usize = 10_000_000;
+/// Maximum number of events loaded into memory together. Each takes about 64 bytes.
+pub const LOADED_EVENTS_MAX: usize = 10_000_000;
 
-/// What was run: it stands before the events.
+/// Run metadata, stored before the events.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Header {
-    /// The version of the meaning of a run.
+pub struct TraceHeader {
+    /// Version of the simulation semantics.
     pub model_version: u32,
-    /// Scenario and variant.
+    /// Scenario and variant name.
     pub name: String,
-    /// The seed.
+    /// Random seed of the run.
     pub seed: u64,
-    /// The parameters: `n=5 k=2`.
+    /// Parameter values, for example `n=5 k=2`.
     pub params: String,
-    /// What each fault is called, by its number.
+    /// Fault names, indexed by fault number.
     pub faults: Vec<String>,
 }
 
-impl Header {
-    /// That of a run of this scenario, with its parameters in words.
+impl TraceHeader {
+    /// Creates the header for a run of `scenario`. `params` is the formatted parameter list.
     #[must_use]
-    pub fn of(scenario: &Scenario, params: String) -> Header {
-        Header {
+    pub fn of(scenario: &Scenario, params: String) -> TraceHeader {
+        TraceHeader {
             model_version: MODEL_VERSION,
             name: scenario.name.clone(),
             seed: scenario.seed,
@@ -66,43 +66,43 @@ impl Header {
     }
 }
 
-/// What is known when the run is over: it stands behind the events.
+/// Data that is known only at the end of the run, stored after the events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Ending {
+pub struct TraceFooter {
     /// The fingerprint of the run.
     pub fingerprint: u64,
-    /// How many events were left out because there were too many.
+    /// Number of events omitted because a limit was reached.
     pub left_out: u64,
 }
 
-/// Why a trace cannot be read, or no further.
+/// An error from reading a trace file.
 #[derive(Debug)]
 pub enum TraceError {
-    /// The system would not.
+    /// An I/O operation failed.
     Io(io::Error),
-    /// This is no trace file.
-    Foreign,
-    /// It is one of this other version.
+    /// The file is not a trace.
+    NotATrace,
+    /// The file has an unsupported format version.
     Version(String),
-    /// It ends before its run did: that was killed, or the disk was full. What came before is good.
-    CutOff {
-        /// Where the frame begins that is not all there, in bytes.
+    /// The file is truncated, because the run was killed or the disk was full. The earlier chunks are valid.
+    Truncated {
+        /// Byte offset of the incomplete frame.
         offset: u64,
-        /// How many whole pieces there are.
-        pieces: u64,
-        /// The last event of these; 0 if there is none.
+        /// Number of complete chunks.
+        chunks: u64,
+        /// ID of the last event in those chunks, or 0 if there is none.
         event: u64,
     },
-    /// What is there is not what was written.
-    Damaged {
-        /// Where the frame begins, in bytes.
+    /// The file is corrupted.
+    Corrupted {
+        /// Byte offset of the corrupted frame.
         offset: u64,
-        /// How many pieces there are before it.
-        pieces: u64,
-        /// What is wrong with it.
-        why: &'static str,
+        /// Number of chunks before that frame.
+        chunks: u64,
+        /// Description of the corruption.
+        reason: &'static str,
     },
-    /// There are more than [`WHOLE_MAX`] events.
+    /// The trace has more than [`LOADED_EVENTS_MAX`] events.
     TooLong,
 }
 
@@ -110,14 +110,14 @@ impl Display for TraceError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             TraceError::Io(error) => error.fmt(f),
-            TraceError::Foreign => f.write_str("this is no trace"),
+            TraceError::NotATrace => f.write_str("not a trace file"),
             TraceError::Version(found) => write!(
                 f,
-                "this is a trace of version {found}, and this Stormglass reads version {VERSION} (run the scenario again)"
+                "the trace has format version {found}, but this build reads version {VERSION} (run the scenario again)"
             ),
-            TraceError::CutOff {
+            TraceError::Truncated {
                 offset,
-                pieces,
+                chunks,
                 event,
             } => {
                 let good = match event {
@@ -126,23 +126,22 @@ impl Display for TraceError {
                 };
                 write!(
                     f,
-                    "the trace is cut off {good}, for its run did not come to its end (byte {offset}, piece {})",
-                    pieces + 1
+                    "the trace is truncated {good} because the run did not finish (byte {offset}, chunk {})",
+                    chunks + 1
                 )
             }
-            TraceError::Damaged {
+            TraceError::Corrupted {
                 offset,
-                pieces,
-                why,
+                chunks,
+                reason,
             } => write!(
                 f,
-                "the trace is damaged: {why} (byte {offset}, piece {})",
-                pieces + 1
+                "the trace is corrupt: {reason} (byte {offset}, chunk {})",
+                chunks + 1
             ),
             TraceError::TooLong => write!(
                 f,
-                "more than {WHOLE_MAX} events are too many to be read together (as text and as JSON Lines they are \
-                 printed one by one)"
+                "cannot load more than {LOADED_EVENTS_MAX} events into memory (text and JSON Lines output are streamed and have no limit)"
             ),
         }
     }

@@ -1,160 +1,160 @@
-//! The reader of trace files.
+//! Trace file reader.
 
 use std::collections::BTreeMap;
 use std::io::Read;
 
 use sim_core::trace::{TextId, Trace};
 
-use super::frame::{self, Next};
-use super::{Ending, Header, NAME, TraceError, VERSION, WHOLE_MAX, piece};
+use super::frame::{self, FrameRead};
+use super::{LOADED_EVENTS_MAX, MAGIC, TraceError, TraceFooter, TraceHeader, VERSION, chunk};
 
-/// Reads a trace file piece by piece, in the memory that one takes. Whatever the bytes are, it does not panic.
-pub struct Reader<R> {
+/// A streaming trace reader that holds one chunk in memory at a time. It does not panic on any input.
+pub struct TraceReader<R> {
     from: R,
-    header: Header,
-    /// The body of a frame.
+    header: TraceHeader,
+    /// Buffer for the body of the current frame.
     body: Vec<u8>,
-    piece: Trace,
-    /// Where the next frame begins, in bytes.
+    chunk: Trace,
+    /// Byte offset of the next frame.
     offset: u64,
-    pieces: u64,
-    /// The last event so far.
+    chunks: u64,
+    /// ID of the last event read.
     last: u64,
-    ending: Option<Ending>,
+    footer: Option<TraceFooter>,
 }
 
-/// A trace that was read into memory.
+/// A trace loaded into memory.
 #[derive(Debug)]
-pub struct Whole {
-    /// What was run.
-    pub header: Header,
-    /// All its events.
+pub struct LoadedTrace {
+    /// Run metadata.
+    pub header: TraceHeader,
+    /// All events that were read.
     pub trace: Trace,
-    /// Why that is not all, if the file ends before its run did.
-    pub cut_off: Option<TraceError>,
+    /// The truncation error, if the file is incomplete.
+    pub truncation: Option<TraceError>,
 }
 
-impl<R: Read> Reader<R> {
-    /// Begins to read, up to the first event.
+impl<R: Read> TraceReader<R> {
+    /// Creates a reader and reads the header.
     ///
     /// # Errors
-    /// If `from` has no header of this version.
-    pub fn new(mut from: R) -> Result<Reader<R>, TraceError> {
+    /// Fails if `from` does not start with a valid header of the supported version.
+    pub fn new(mut from: R) -> Result<TraceReader<R>, TraceError> {
         let offset = version(&mut from)?;
-        let header = Header {
+        let header = TraceHeader {
             model_version: 0,
             name: String::new(),
             seed: 0,
             params: String::new(),
             faults: Vec::new(),
         };
-        let mut reader = Reader {
+        let mut reader = TraceReader {
             from,
             header,
             body: Vec::new(),
-            piece: Trace::default(),
+            chunk: Trace::default(),
             offset,
-            pieces: 0,
+            chunks: 0,
             last: 0,
-            ending: None,
+            footer: None,
         };
         let Some(length) = reader.frame()? else {
-            return Err(reader.cut_off());
+            return Err(reader.truncation());
         };
         let header = match reader.body.split_first() {
             Some((&frame::HEADER, bytes)) => postcard::take_from_bytes(bytes).ok(),
             _ => None,
         };
         let Some((header, [])) = header else {
-            return Err(reader.damaged("this is no header"));
+            return Err(reader.corrupted("invalid header"));
         };
         reader.header = header;
-        reader.piece.faults.clone_from(&reader.header.faults);
+        reader.chunk.faults.clone_from(&reader.header.faults);
         reader.offset += length;
         Ok(reader)
     }
 
-    /// What was run.
-    pub const fn header(&self) -> &Header {
+    /// Returns the run metadata.
+    pub const fn header(&self) -> &TraceHeader {
         &self.header
     }
 
-    /// What stands behind the events, once [`Reader::piece`] has given all.
-    pub const fn ending(&self) -> Option<Ending> {
-        self.ending
+    /// Returns the footer, which is available once [`TraceReader::chunk`] has returned `None`.
+    pub const fn footer(&self) -> Option<TraceFooter> {
+        self.footer
     }
 
-    /// The next events, with the texts that they point to; `None` if there are no more. Faults go by the same numbers in all
-    /// pieces, texts do not.
+    /// Reads the next chunk of events with its string table, or returns `None` at the end of the trace. Fault numbers
+    /// are the same in all chunks, but string IDs are local to each chunk.
     ///
     /// # Errors
-    /// [`TraceError::CutOff`] if the file ends before the trace does, others if it cannot be read on. Behind an error there is
-    /// nothing to be read.
-    pub fn piece(&mut self) -> Result<Option<&Trace>, TraceError> {
-        if self.ending.is_some() {
+    /// Returns [`TraceError::Truncated`] if the file is truncated, and other errors if it is corrupted or unreadable. Do
+    /// not read further after an error.
+    pub fn chunk(&mut self) -> Result<Option<&Trace>, TraceError> {
+        if self.footer.is_some() {
             return Ok(None);
         }
         let Some(length) = self.frame()? else {
-            return Err(self.cut_off());
+            return Err(self.truncation());
         };
         match self.body.split_first() {
-            Some((&frame::PIECE, bytes)) => {
-                let read = piece::decode(bytes, self.last, &mut self.piece);
-                read.map_err(|why| self.damaged(why))?;
+            Some((&frame::CHUNK, bytes)) => {
+                let read = chunk::decode(bytes, self.last, &mut self.chunk);
+                read.map_err(|reason| self.corrupted(reason))?;
                 self.offset += length;
-                self.pieces += 1;
+                self.chunks += 1;
                 self.last = self
-                    .piece
+                    .chunk
                     .records
                     .last()
                     .map_or(self.last, |record| record.id);
-                Ok(Some(&self.piece))
+                Ok(Some(&self.chunk))
             }
-            Some((&frame::ENDING, bytes)) => {
-                let Ok((ending, [])) = postcard::take_from_bytes(bytes) else {
-                    return Err(self.damaged("this is no end"));
+            Some((&frame::FOOTER, bytes)) => {
+                let Ok((footer, [])) = postcard::take_from_bytes(bytes) else {
+                    return Err(self.corrupted("invalid footer"));
                 };
                 self.offset += length;
-                let mut behind = Vec::new();
-                if self.from.by_ref().take(1).read_to_end(&mut behind)? > 0 {
-                    return Err(self.damaged("there is more behind its end"));
+                let mut trailing = Vec::new();
+                if self.from.by_ref().take(1).read_to_end(&mut trailing)? > 0 {
+                    return Err(self.corrupted("trailing data after the footer"));
                 }
-                self.ending = Some(ending);
+                self.footer = Some(footer);
                 Ok(None)
             }
-            _ => Err(self.damaged("nothing of this kind is written")),
+            _ => Err(self.corrupted("unknown frame type")),
         }
     }
 
-    /// The whole trace, in memory. If it is cut off, what there is of it.
+    /// Loads the whole trace into memory. For a truncated file, returns the complete chunks.
     ///
     /// # Errors
-    /// If it is damaged, or has more than [`WHOLE_MAX`] events.
-    pub fn whole(mut self) -> Result<Whole, TraceError> {
+    /// Fails if the file is corrupted or has more than [`LOADED_EVENTS_MAX`] events.
+    pub fn read_all(mut self) -> Result<LoadedTrace, TraceError> {
         let mut trace = Trace {
             faults: self.header.faults.clone(),
             ..Trace::default()
         };
         let mut known: BTreeMap<String, TextId> = BTreeMap::new();
-        let cut_off = loop {
-            let piece = match self.piece() {
-                Ok(Some(piece)) => piece,
+        let truncation = loop {
+            let chunk = match self.chunk() {
+                Ok(Some(chunk)) => chunk,
                 Ok(None) => break None,
-                Err(cut_off @ TraceError::CutOff { .. }) => break Some(cut_off),
+                Err(truncation @ TraceError::Truncated { .. }) => break Some(truncation),
                 Err(error) => return Err(error),
             };
-            if trace.records.len() + piece.records.len() > WHOLE_MAX {
+            if trace.records.len() + chunk.records.len() > LOADED_EVENTS_MAX {
                 return Err(TraceError::TooLong);
             }
             let number = |text: &String| {
                 *known.entry(text.clone()).or_insert_with(|| {
                     trace.texts.push(text.clone());
-                    // At most one an event.
+                    // There is at most one string per event, so the index fits.
                     TextId(u32::try_from(trace.texts.len() - 1).unwrap_or(u32::MAX))
                 })
             };
-            let numbers: Vec<TextId> = piece.texts.iter().map(number).collect();
-            trace.records.extend(piece.records.iter().map(|record| {
+            let numbers: Vec<TextId> = chunk.texts.iter().map(number).collect();
+            trace.records.extend(chunk.records.iter().map(|record| {
                 let mut record = *record;
                 if let Some(text) = record.what.text_mut() {
                     *text = numbers[text.0 as usize];
@@ -162,60 +162,60 @@ impl<R: Read> Reader<R> {
                 record
             }));
         };
-        trace.left_out = self.ending.map_or(0, |ending| ending.left_out);
-        Ok(Whole {
+        trace.left_out = self.footer.map_or(0, |footer| footer.left_out);
+        Ok(LoadedTrace {
             header: self.header,
             trace,
-            cut_off,
+            truncation,
         })
     }
 
-    /// Reads the next frame and gives its length; `None` if it is not all there.
+    /// Reads the next frame and returns its length, or `None` if the frame is incomplete.
     fn frame(&mut self) -> Result<Option<u64>, TraceError> {
         match frame::next(&mut self.from, &mut self.body)? {
-            Next::Whole(length) => Ok(Some(length)),
-            Next::Nothing | Next::Part => Ok(None),
-            Next::Damaged(why) => Err(self.damaged(why)),
+            FrameRead::Complete(length) => Ok(Some(length)),
+            FrameRead::Eof | FrameRead::Truncated => Ok(None),
+            FrameRead::Corrupted(reason) => Err(self.corrupted(reason)),
         }
     }
 
-    const fn cut_off(&self) -> TraceError {
-        TraceError::CutOff {
+    const fn truncation(&self) -> TraceError {
+        TraceError::Truncated {
             offset: self.offset,
-            pieces: self.pieces,
+            chunks: self.chunks,
             event: self.last,
         }
     }
 
-    const fn damaged(&self, why: &'static str) -> TraceError {
-        TraceError::Damaged {
+    const fn corrupted(&self, reason: &'static str) -> TraceError {
+        TraceError::Corrupted {
             offset: self.offset,
-            pieces: self.pieces,
-            why,
+            chunks: self.chunks,
+            reason,
         }
     }
 }
 
-/// Reads the first line; gives its length in bytes.
+/// Reads and validates the version line, and returns its length in bytes.
 fn version(from: &mut impl Read) -> Result<u64, TraceError> {
-    let due = format!("{NAME}{VERSION}\n");
+    let expected = format!("{MAGIC}{VERSION}\n");
     let mut found = Vec::new();
-    from.take(due.len() as u64).read_to_end(&mut found)?;
-    if found == due.as_bytes() {
+    from.take(expected.len() as u64).read_to_end(&mut found)?;
+    if found == expected.as_bytes() {
         return Ok(found.len() as u64);
     }
-    if due.as_bytes().starts_with(&found) {
-        let (offset, pieces, event) = (0, 0, 0);
-        return Err(TraceError::CutOff {
+    if expected.as_bytes().starts_with(&found) {
+        let (offset, chunks, event) = (0, 0, 0);
+        return Err(TraceError::Truncated {
             offset,
-            pieces,
+            chunks,
             event,
         });
     }
-    let other = found.strip_prefix(NAME.as_bytes()).and_then(|rest| {
+    let other = found.strip_prefix(MAGIC.as_bytes()).and_then(|rest| {
         let digits = rest.iter().take_while(|byte| byte.is_ascii_digit());
         let digits: String = digits.map(|digit| char::from(*digit)).collect();
         (!digits.is_empty() && digits != VERSION).then_some(digits)
     });
-    Err(other.map_or(TraceError::Foreign, TraceError::Version))
+    Err(other.map_or(TraceError::NotATrace, TraceError::Version))
 }

@@ -1,17 +1,19 @@
-//! What is written is read back, and nothing else is.
+//! Round-trip, truncation and corruption tests for trace files.
 
 use std::io::{self, Write};
 
 use proptest::collection::vec;
 use proptest::prelude::*;
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::{SimTime, Span};
-use sim_core::trace::{PIECE, Record, Sink, TextId, Trace, What, WhyDropped};
+use sim_core::kernel::time::{SimDuration, SimTime};
+use sim_core::trace::{
+    DropReason, EVENTS_PER_CHUNK, TextId, Trace, TraceEvent, TraceEventKind, TraceSink,
+};
 
-use super::{Header, Reader, TraceError, Whole, Writer, frame};
+use super::{LoadedTrace, TraceError, TraceHeader, TraceReader, TraceWriter, frame};
 
-fn header() -> Header {
-    Header {
+fn header() -> TraceHeader {
+    TraceHeader {
         model_version: 7,
         name: "story".to_owned(),
         seed: 42,
@@ -20,65 +22,65 @@ fn header() -> Header {
     }
 }
 
-/// One event of each kind.
-fn story() -> Trace {
+/// Returns a trace with one event of each kind.
+fn sample_trace() -> Trace {
     let (text, other, late) = (TextId(0), TextId(1), TextId(2));
     let (to, from, peer, msg, fault) = (NodeId(1), NodeId(0), NodeId(2), 1, 0);
     let sent = SimTime::from_nanos(1_000_000);
-    let why = WhyDropped::Down(0);
-    let whats = [
-        What::Request(other),
-        What::Send { msg, to, text },
-        What::Duplicate {
+    let why = DropReason::Down(0);
+    let event_kinds = [
+        TraceEventKind::Request(other),
+        TraceEventKind::Send { msg, to, text },
+        TraceEventKind::Duplicate {
             msg,
             to,
             text,
             fault,
         },
-        What::Corrupt {
+        TraceEventKind::Corrupt {
             msg,
             to,
             text: late,
             fault,
         },
-        What::Hold {
+        TraceEventKind::Hold {
             msg: 2,
             to,
             text,
             fault,
         },
-        What::Arm(text, Span::from_millis(300)),
-        What::Recv {
+        TraceEventKind::Arm(text, SimDuration::from_millis(300)),
+        TraceEventKind::Recv {
             msg,
             from,
             sent,
             text,
         },
-        What::Deliver(other),
-        What::Drop {
+        TraceEventKind::Deliver(other),
+        TraceEventKind::Drop {
             msg: 2,
             peer,
             text,
             why,
         },
-        What::Drop {
+        TraceEventKind::Drop {
             msg: 3,
             peer,
             text,
-            why: WhyDropped::NoChannel,
+            why: DropReason::NoChannel,
         },
-        What::Skip(other),
-        What::Crash(0),
-        What::Recover(0),
-        What::Fault(0),
-        What::Over(0),
-        What::Disarm(text),
-        What::Timer(text),
-        What::Persist(other),
-        What::Mark(late),
-        What::Panic,
+        TraceEventKind::Skip(other),
+        TraceEventKind::Crash(0),
+        TraceEventKind::Recover(0),
+        TraceEventKind::Fault(0),
+        TraceEventKind::Over(0),
+        TraceEventKind::Disarm(text),
+        TraceEventKind::Timer(text),
+        TraceEventKind::Persist(other),
+        TraceEventKind::Mark(late),
+        TraceEventKind::Panic,
     ];
-    let record = |(id, what)| Record {
+    let record = |(id, what)| TraceEvent {
         id,
         cause: id / 2,
         at: SimTime::from_nanos(1_000_000 + (id - 1) * 1_190_000),
@@ -90,7 +92,7 @@ fn story() -> Trace {
         what,
     };
     Trace {
-        records: (1..).zip(whats).map(record).collect(),
+        records: (1..).zip(event_kinds).map(record).collect(),
         texts: ["hello", "ack", "später"].map(str::to_owned).to_vec(),
         faults: header().faults,
         left_out: 5,
@@ -98,19 +100,19 @@ fn story() -> Trace {
     }
 }
 
-fn written(trace: &Trace) -> Vec<u8> {
-    let mut writer = Writer::new(Vec::new(), &header()).expect("a vector takes all");
-    writer.keep(trace);
+fn encode(trace: &Trace) -> Vec<u8> {
+    let mut writer = TraceWriter::new(Vec::new(), &header()).expect("a vector takes all");
+    writer.write_trace(trace);
     writer.finish(0xfeed).expect("a vector takes all")
 }
 
-fn read(bytes: &[u8]) -> Result<Whole, TraceError> {
-    Reader::new(bytes)?.whole()
+fn read(bytes: &[u8]) -> Result<LoadedTrace, TraceError> {
+    TraceReader::new(bytes)?.read_all()
 }
 
-/// Events with their texts in place of the numbers of these, which are the trace's own.
-fn told(trace: &Trace) -> Vec<(Record, String)> {
-    let told = |record: &Record| {
+/// Returns the events with their strings resolved, because string IDs differ between traces.
+fn resolved_events(trace: &Trace) -> Vec<(TraceEvent, String)> {
+    let told = |record: &TraceEvent| {
         let mut record = *record;
         let text = record.what.text_mut();
         let text = text.map(|text| std::mem::replace(text, TextId(0)));
@@ -121,45 +123,45 @@ fn told(trace: &Trace) -> Vec<(Record, String)> {
 }
 
 #[test]
-fn what_was_written_is_read_back() {
-    let mut trace = story();
-    let whole = read(&written(&trace)).expect("it is whole");
-    assert!(whole.cut_off.is_none());
-    assert_eq!(whole.header, header());
-    assert_eq!(told(&whole.trace), told(&trace));
+fn trace_round_trips() {
+    let mut trace = sample_trace();
+    let loaded = read(&encode(&trace)).expect("it is whole");
+    assert!(loaded.truncation.is_none());
+    assert_eq!(loaded.header, header());
+    assert_eq!(resolved_events(&loaded.trace), resolved_events(&trace));
     assert_eq!(
-        (&whole.trace.faults, whole.trace.left_out),
+        (&loaded.trace.faults, loaded.trace.left_out),
         (&trace.faults, 5)
     );
-    // The same for several pieces, which have texts in common.
+    // Repeat with several chunks that share strings.
     let first = trace.records.clone();
-    while trace.records.len() < 3 * PIECE {
+    while trace.records.len() < 3 * EVENTS_PER_CHUNK {
         let before = trace.records.len() as u64;
-        let later = |record: &Record| Record {
+        let later = |record: &TraceEvent| TraceEvent {
             id: record.id + before,
             ..*record
         };
         trace.records.extend(first.iter().map(later));
     }
-    let bytes = written(&trace);
-    let whole = read(&bytes).expect("it is whole");
-    assert_eq!(told(&whole.trace), told(&trace));
-    assert_eq!(whole.trace.texts.len(), 3, "each text once");
-    let mut reader = Reader::new(&bytes[..]).expect("a header");
-    let mut pieces = 0;
-    while let Some(piece) = reader.piece().expect("it is whole") {
-        assert!(piece.records.len() <= PIECE);
-        pieces += 1;
+    let bytes = encode(&trace);
+    let loaded = read(&bytes).expect("it is whole");
+    assert_eq!(resolved_events(&loaded.trace), resolved_events(&trace));
+    assert_eq!(loaded.trace.texts.len(), 3, "each text once");
+    let mut reader = TraceReader::new(&bytes[..]).expect("a header");
+    let mut chunks = 0;
+    while let Some(chunk) = reader.chunk().expect("it is whole") {
+        assert!(chunk.records.len() <= EVENTS_PER_CHUNK);
+        chunks += 1;
     }
-    assert_eq!(pieces, 4);
-    let ending = reader.ending().expect("it is whole");
+    assert_eq!(chunks, 4);
+    let ending = reader.footer().expect("it is whole");
     assert_eq!((ending.fingerprint, ending.left_out), (0xfeed, 5));
 }
 
-/// Whoever changes this changes the format: it gets a new version.
+/// Any change to these bytes is a format change and requires a new version.
 #[test]
-fn the_bytes_are_these() {
-    let bytes = written(&story());
+fn encoding_matches_golden_bytes() {
+    let bytes = encode(&sample_trace());
     let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
     let expected = "\
         73746f726d676c6173732e74726163652f320a210000004717ca397ffe410400070573746f72792a036e3d3301\
@@ -173,12 +175,12 @@ fn the_bytes_are_these() {
 }
 
 #[test]
-fn a_file_that_is_cut_off_is_good_up_to_its_last_whole_piece() {
-    let trace = story();
+fn truncated_file_is_valid_up_to_last_complete_chunk() {
+    let trace = sample_trace();
     let bytes = {
-        let mut writer = Writer::new(Vec::new(), &header()).expect("a vector takes all");
+        let mut writer = TraceWriter::new(Vec::new(), &header()).expect("a vector takes all");
         for records in trace.records.chunks(5) {
-            assert!(writer.take(records, &trace.texts).is_continue());
+            assert!(writer.write_chunk(records, &trace.texts).is_continue());
         }
         writer.finish(1).expect("a vector takes all")
     };
@@ -186,20 +188,25 @@ fn a_file_that_is_cut_off_is_good_up_to_its_last_whole_piece() {
     for length in 0..bytes.len() {
         let part = &bytes[..length];
         let events = match read(part) {
-            Ok(Whole { trace, cut_off, .. }) => {
-                let Some(TraceError::CutOff {
+            Ok(LoadedTrace {
+                trace, truncation, ..
+            }) => {
+                let Some(TraceError::Truncated {
                     offset,
-                    pieces,
+                    chunks,
                     event,
-                }) = cut_off
+                }) = truncation
                 else {
-                    panic!("{length} bytes of {}: {cut_off:?}", bytes.len());
+                    panic!("{length} bytes of {}: {truncation:?}", bytes.len());
                 };
-                assert!(offset <= length as u64 && pieces * 5 == event, "{length}");
-                assert_eq!(told(&trace), told(&story())[..trace.records.len()]);
+                assert!(offset <= length as u64 && chunks * 5 == event, "{length}");
+                assert_eq!(
+                    resolved_events(&trace),
+                    resolved_events(&sample_trace())[..trace.records.len()]
+                );
                 trace.records.len()
             }
-            Err(TraceError::CutOff { event: 0, .. }) => 0,
+            Err(TraceError::Truncated { event: 0, .. }) => 0,
             Err(error) => panic!("{length} bytes: {error}"),
         };
         seen.push(events);
@@ -210,48 +217,48 @@ fn a_file_that_is_cut_off_is_good_up_to_its_last_whole_piece() {
 }
 
 #[test]
-fn no_bit_can_change_unnoticed() {
-    let bytes = written(&story());
-    for place in 0..bytes.len() * 8 {
+fn every_bit_flip_is_detected() {
+    let bytes = encode(&sample_trace());
+    for position in 0..bytes.len() * 8 {
         let mut bytes = bytes.clone();
-        bytes[place / 8] ^= 1 << (place % 8);
+        bytes[position / 8] ^= 1 << (position % 8);
         match read(&bytes) {
-            Err(TraceError::Damaged { offset, .. }) => assert!(offset <= place as u64 / 8),
-            Err(TraceError::Foreign | TraceError::Version(_)) => assert!(place < 19 * 8),
-            other => panic!("bit {place}: {other:?}"),
+            Err(TraceError::Corrupted { offset, .. }) => assert!(offset <= position as u64 / 8),
+            Err(TraceError::NotATrace | TraceError::Version(_)) => assert!(position < 19 * 8),
+            other => panic!("bit {position}: {other:?}"),
         }
     }
     let mut bytes = bytes;
     bytes.push(0);
-    assert!(matches!(read(&bytes), Err(TraceError::Damaged { .. })));
+    assert!(matches!(read(&bytes), Err(TraceError::Corrupted { .. })));
 }
 
 #[test]
-fn other_files_are_told_from_damaged_ones() {
-    for (bytes, told) in [
-        ("# a text\n that is long enough", "this is no trace"),
+fn distinguishes_non_traces_other_versions_and_truncation() {
+    for (bytes, resolved_events) in [
+        ("# a text\n that is long enough", "not a trace file"),
         (
             "stormglass.trace/1\n....",
-            "this is a trace of version 1, and this Stormglass reads version 2 (run the scenario again)",
+            "the trace has format version 1, but this build reads version 2 (run the scenario again)",
         ),
         (
             "stormglass.trace/23\n....",
-            "this is a trace of version 23, and this Stormglass reads version 2 (run the scenario again)",
+            "the trace has format version 23, but this build reads version 2 (run the scenario again)",
         ),
         (
             "",
-            "the trace is cut off before its first event, for its run did not come to its end (byte 0, piece 1)",
+            "the trace is truncated before its first event because the run did not finish (byte 0, chunk 1)",
         ),
     ] {
-        let error = read(bytes.as_bytes()).expect_err("this is no trace");
-        assert_eq!(error.to_string(), told);
+        let error = read(bytes.as_bytes()).expect_err("not a trace file");
+        assert_eq!(error.to_string(), resolved_events);
     }
 }
 
-/// Takes so many bytes and then has no more room.
-struct Full(usize);
+/// A writer that accepts a fixed number of bytes and then reports a full disk.
+struct LimitedDisk(usize);
 
-impl Write for Full {
+impl Write for LimitedDisk {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let left = self.0.checked_sub(bytes.len());
         self.0 = left.ok_or(io::ErrorKind::StorageFull)?;
@@ -264,43 +271,51 @@ impl Write for Full {
 }
 
 #[test]
-fn a_disk_that_is_full_ends_the_recording() {
-    let trace = story();
-    let all = written(&trace).len();
-    let mut writer = Writer::new(Full(all - 1), &header()).expect("the header has room");
-    writer.keep(&trace);
+fn full_disk_stops_recording() {
+    let trace = sample_trace();
+    let all = encode(&trace).len();
+    let mut writer =
+        TraceWriter::new(LimitedDisk(all - 1), &header()).expect("the header has room");
+    writer.write_trace(&trace);
     let error = writer.finish(0xfeed).map(|_| ());
     let error = error.expect_err("the end has no room");
     assert_eq!(error.kind(), io::ErrorKind::StorageFull);
-    let mut writer = Writer::new(Full(all / 2), &header()).expect("the header has room");
-    assert!(writer.take(&trace.records, &trace.texts).is_break());
+    let mut writer =
+        TraceWriter::new(LimitedDisk(all / 2), &header()).expect("the header has room");
+    assert!(writer.write_chunk(&trace.records, &trace.texts).is_break());
     let error = writer.finish(1).map(|_| ()).expect_err("it is no trace");
     assert!(error.to_string().ends_with("(the trace ends at event 0)"));
 }
 
-fn whats() -> impl Strategy<Value = What> {
+fn event_kinds() -> impl Strategy<Value = TraceEventKind> {
     let text = (0..50_u32).prop_map(TextId);
     let (msg, time) = (any::<u64>(), any::<u64>().prop_map(SimTime::from_nanos));
     let node = any::<u32>().prop_map(NodeId);
     prop_oneof![
-        (msg, node.clone(), text.clone()).prop_map(|(msg, to, text)| What::Send { msg, to, text }),
-        (any::<u64>(), node, time, text.clone()).prop_map(|(msg, from, sent, text)| What::Recv {
+        (msg, node.clone(), text.clone()).prop_map(|(msg, to, text)| TraceEventKind::Send {
             msg,
-            from,
-            sent,
+            to,
             text
         }),
-        text.prop_map(What::Mark),
-        any::<u32>().prop_map(What::Crash),
+        (any::<u64>(), node, time, text.clone()).prop_map(|(msg, from, sent, text)| {
+            TraceEventKind::Recv {
+                msg,
+                from,
+                sent,
+                text,
+            }
+        }),
+        text.prop_map(TraceEventKind::Mark),
+        any::<u32>().prop_map(TraceEventKind::Crash),
     ]
 }
 
 prop_compose! {
     fn traces()(
-        events in vec((any::<u64>(), any::<u64>(), any::<u32>(), whats()), 0..200),
+        events in vec((any::<u64>(), any::<u64>(), any::<u32>(), event_kinds()), 0..200),
         texts in vec(".{0,20}", 50),
     ) -> Trace {
-        let record = |(id, (cause, at, node, what))| Record {
+        let record = |(id, (cause, at, node, what))| TraceEvent {
             id,
             cause,
             at: SimTime::from_nanos(at),
@@ -316,71 +331,72 @@ prop_compose! {
 }
 
 proptest! {
-    /// Whatever the numbers are, also those that no run has.
+    /// Covers arbitrary values, including ones that no real run produces.
     #[test]
-    fn any_events_are_read_back(trace in traces()) {
-        let whole = read(&written(&trace)).expect("it is whole");
-        prop_assert_eq!(told(&whole.trace), told(&trace));
+    fn arbitrary_events_round_trip(trace in traces()) {
+        let loaded = read(&encode(&trace)).expect("it is whole");
+        prop_assert_eq!(resolved_events(&loaded.trace), resolved_events(&trace));
     }
 
-    /// Checksums are no protection from malice: what is behind them is checked, too.
+    /// An attacker can forge checksums, so the decoder must validate the body too.
     #[test]
-    fn a_piece_of_any_bytes_is_read_or_refused(
+    fn mutated_chunk_does_not_panic(
         trace in traces(),
         changes in vec((any::<prop::sample::Index>(), any::<u8>()), 1..5),
         cut in any::<prop::sample::Index>(),
     ) {
-        let mut piece = Vec::new();
-        frame::begin(&mut piece, frame::PIECE);
-        let body = piece.len();
-        let mut piece = super::piece::Encoder::default()
-            .encode(&trace.records, &trace.texts, piece)
+        let mut chunk = Vec::new();
+        frame::begin(&mut chunk, frame::CHUNK);
+        let body = chunk.len();
+        let mut chunk = super::chunk::ChunkEncoder::default()
+            .encode(&trace.records, &trace.texts, chunk)
             .expect("any events can be encoded");
-        piece.truncate(body + 1 + cut.index(2 * (piece.len() - body)));
-        for (place, byte) in changes {
-            let place = body - 1 + place.index(piece.len() - body + 1);
-            piece[place] = byte;
+        chunk.truncate(body + 1 + cut.index(2 * (chunk.len() - body)));
+        for (position, byte) in changes {
+            let position = body - 1 + position.index(chunk.len() - body + 1);
+            chunk[position] = byte;
         }
-        frame::seal(&mut piece).expect("it is short");
-        let bytes = written(&Trace::default());
-        let end = bytes.len() - 17; // The frame of the end is a head, a kind, and two numbers in four bytes.
-        let file = [&bytes[..end], &piece, &bytes[end..]].concat();
-        if let Ok(whole) = read(&file) {
-            for record in &whole.trace.records {
-                let _ = sim_core::trace::text::line(&whole.trace, record).to_string();
+        frame::seal(&mut chunk).expect("it is short");
+        let bytes = encode(&Trace::default());
+        let end = bytes.len() - 17; // The footer frame has a 12-byte prefix, a kind byte, and two numbers in four bytes.
+        let file = [&bytes[..end], &chunk, &bytes[end..]].concat();
+        if let Ok(loaded) = read(&file) {
+            for record in &loaded.trace.records {
+                let _ = sim_core::trace::text::line(&loaded.trace, record).to_string();
             }
         }
     }
 
     #[test]
-    fn any_bytes_are_refused(bytes in vec(any::<u8>(), 0..300)) {
+    fn random_bytes_are_rejected(bytes in vec(any::<u8>(), 0..300)) {
         let mut file = b"stormglass.trace/2\n".to_vec();
         file.extend(bytes);
         prop_assert!(read(&file).is_err());
     }
 }
 
-/// Nobody's disk is filled by accident; what was written before is good, and how much more there was is known.
+/// The limit prevents filling the disk by accident. The events written so far stay valid, and the omitted ones are
+/// counted.
 #[test]
-fn a_trace_takes_no_more_than_its_limit() {
-    let record = |id| Record {
+fn writer_stops_at_size_limit() {
+    let record = |id| TraceEvent {
         id,
         cause: 0,
         at: SimTime::from_nanos(id),
         node: NodeId(0),
-        what: What::Panic,
+        what: TraceEventKind::Panic,
     };
-    let piece = PIECE as u64;
+    let chunk = EVENTS_PER_CHUNK as u64;
     let trace = Trace {
-        records: (1..=3 * piece).map(record).collect(),
+        records: (1..=3 * chunk).map(record).collect(),
         ..Trace::default()
     };
-    let mut writer = Writer::new(Vec::new(), &header()).expect("a vector takes all");
+    let mut writer = TraceWriter::new(Vec::new(), &header()).expect("a vector takes all");
     writer.limit(1_000);
-    writer.keep(&trace);
-    assert_eq!(writer.full_at(), Some(piece));
+    writer.write_trace(&trace);
+    assert_eq!(writer.full_at(), Some(chunk));
     let bytes = writer.finish(1).expect("a vector takes all");
-    let whole = read(&bytes).expect("it is whole").trace;
-    let (taken, left_out) = (whole.records.len() as u64, whole.left_out);
-    assert_eq!((taken, left_out), (piece, 2 * piece));
+    let loaded = read(&bytes).expect("it is whole").trace;
+    let (taken, left_out) = (loaded.records.len() as u64, loaded.left_out);
+    assert_eq!((taken, left_out), (chunk, 2 * chunk));
 }

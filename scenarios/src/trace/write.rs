@@ -1,102 +1,102 @@
-//! The writer of trace files.
+//! Trace file writer.
 
 use std::io::{self, Write};
 use std::ops::ControlFlow;
 
 use serde::Serialize;
-use sim_core::trace::{PIECE, Record, Sink, Trace};
+use sim_core::trace::{EVENTS_PER_CHUNK, Trace, TraceEvent, TraceSink};
 
-use super::piece::Encoder;
-use super::{Ending, Header, NAME, VERSION, frame};
+use super::chunk::ChunkEncoder;
+use super::{MAGIC, TraceFooter, TraceHeader, VERSION, frame};
 
-/// Writes a trace file, a piece at a time: either a run has it as the [`Sink`] of its recorder, or it is given a trace that is
-/// in memory.
-pub struct Writer<W> {
+/// A trace writer that emits one chunk at a time. It can serve as the [`TraceSink`] of a run's recorder, or write a
+/// trace that is already in memory.
+pub struct TraceWriter<W> {
     out: W,
-    /// Room for a frame.
+    /// Reusable frame buffer.
     frame: Vec<u8>,
-    encoder: Encoder,
-    left_out: u64,
-    /// The last event that is written.
+    encoder: ChunkEncoder,
+    omitted: u64,
+    /// ID of the last event written.
     last: u64,
     bytes: u64,
-    /// With so many bytes it takes no more events.
+    /// Size in bytes at which the writer stops accepting events.
     bytes_max: u64,
-    /// What ended the trace before its run was over.
-    trouble: Option<io::Error>,
+    /// The I/O error that ended the trace early, if any.
+    error: Option<io::Error>,
 }
 
-impl<W: Write> Writer<W> {
-    /// Begins a trace file.
+impl<W: Write> TraceWriter<W> {
+    /// Creates a writer and writes the header.
     ///
     /// # Errors
-    /// Those of `out`.
-    pub fn new(mut out: W, header: &Header) -> io::Result<Writer<W>> {
-        out.write_all(format!("{NAME}{VERSION}\n").as_bytes())?;
-        let mut writer = Writer {
+    /// Returns any error from `out`.
+    pub fn new(mut out: W, header: &TraceHeader) -> io::Result<TraceWriter<W>> {
+        out.write_all(format!("{MAGIC}{VERSION}\n").as_bytes())?;
+        let mut writer = TraceWriter {
             out,
             frame: Vec::new(),
-            encoder: Encoder::default(),
-            left_out: 0,
+            encoder: ChunkEncoder::default(),
+            omitted: 0,
             last: 0,
             bytes: 0,
             bytes_max: u64::MAX,
-            trouble: None,
+            error: None,
         };
-        writer.value(frame::HEADER, header)?;
+        writer.write_value_frame(frame::HEADER, header)?;
         Ok(writer)
     }
 
-    /// With so many bytes it takes no more events: it has a few more in the end.
+    /// Sets the size in bytes at which the writer stops accepting events. The last chunk and the footer can exceed it.
     pub const fn limit(&mut self, bytes: u64) {
         self.bytes_max = bytes;
     }
 
-    /// The last event, if there were more than the limit allows.
+    /// Returns the ID of the last event written, if the size limit caused events to be omitted.
     #[must_use]
     pub const fn full_at(&self) -> Option<u64> {
-        match self.left_out > 0 && self.bytes >= self.bytes_max {
+        match self.omitted > 0 && self.bytes >= self.bytes_max {
             true => Some(self.last),
             false => None,
         }
     }
 
-    /// The last event that is written, if the run had more to record.
+    /// Returns the ID of the last event written, if any later events were omitted.
     #[must_use]
     pub const fn ends_at(&self) -> Option<u64> {
-        match self.left_out {
+        match self.omitted {
             0 => None,
             _ => Some(self.last),
         }
     }
 
     /// Writes all events of a trace.
-    pub fn keep(&mut self, trace: &Trace) {
+    pub fn write_trace(&mut self, trace: &Trace) {
         let mut taken = 0;
-        for records in trace.records.chunks(PIECE) {
-            if self.take(records, &trace.texts).is_break() {
+        for records in trace.records.chunks(EVENTS_PER_CHUNK) {
+            if self.write_chunk(records, &trace.texts).is_break() {
                 break;
             }
             taken += records.len();
         }
-        self.end(trace.left_out + (trace.records.len() - taken) as u64);
+        self.finish(trace.left_out + (trace.records.len() - taken) as u64);
     }
 
-    /// Ends the file, and gives back what it was written to.
+    /// Writes the footer and returns the underlying writer.
     ///
     /// # Errors
-    /// The first that `out` had since the file was begun. What was written before is good.
+    /// Returns the first error from `out`. Chunks written before the error are valid.
     pub fn finish(mut self, fingerprint: u64) -> io::Result<W> {
         let last = self.last;
-        let left_out = self.left_out;
-        let ended = match self.trouble.take() {
+        let omitted = self.omitted;
+        let ended = match self.error.take() {
             Some(error) => Err(error),
             None => self
-                .value(
-                    frame::ENDING,
-                    &Ending {
+                .write_value_frame(
+                    frame::FOOTER,
+                    &TraceFooter {
                         fingerprint,
-                        left_out,
+                        left_out: omitted,
                     },
                 )
                 .and_then(|()| self.out.flush()),
@@ -110,48 +110,48 @@ impl<W: Write> Writer<W> {
         }
     }
 
-    fn value(&mut self, kind: u8, value: &impl Serialize) -> io::Result<()> {
+    fn write_value_frame(&mut self, kind: u8, value: &impl Serialize) -> io::Result<()> {
         frame::begin(&mut self.frame, kind);
         self.frame = postcard::to_extend(value, std::mem::take(&mut self.frame))
             .map_err(io::Error::other)?;
-        self.put()
+        self.write_frame()
     }
 
-    fn piece(&mut self, records: &[Record], texts: &[String]) -> io::Result<()> {
-        frame::begin(&mut self.frame, frame::PIECE);
+    fn write_chunk_frame(&mut self, records: &[TraceEvent], texts: &[String]) -> io::Result<()> {
+        frame::begin(&mut self.frame, frame::CHUNK);
         let frame = std::mem::take(&mut self.frame);
         self.frame = self
             .encoder
             .encode(records, texts, frame)
             .map_err(io::Error::other)?;
-        self.put()
+        self.write_frame()
     }
 
-    fn put(&mut self) -> io::Result<()> {
+    fn write_frame(&mut self) -> io::Result<()> {
         frame::seal(&mut self.frame)?;
         self.bytes += self.frame.len() as u64;
         self.out.write_all(&self.frame)
     }
 }
 
-impl<W: Write> Sink for Writer<W> {
-    fn take(&mut self, records: &[Record], texts: &[String]) -> ControlFlow<()> {
+impl<W: Write> TraceSink for TraceWriter<W> {
+    fn write_chunk(&mut self, records: &[TraceEvent], texts: &[String]) -> ControlFlow<()> {
         if self.bytes >= self.bytes_max {
             return ControlFlow::Break(());
         }
-        match self.piece(records, texts) {
+        match self.write_chunk_frame(records, texts) {
             Ok(()) => {
                 self.last = records.last().map_or(self.last, |record| record.id);
                 ControlFlow::Continue(())
             }
             Err(error) => {
-                self.trouble = Some(error);
+                self.error = Some(error);
                 ControlFlow::Break(())
             }
         }
     }
 
-    fn end(&mut self, left_out: u64) {
-        self.left_out = left_out;
+    fn finish(&mut self, omitted: u64) {
+        self.omitted = omitted;
     }
 }

@@ -1,21 +1,50 @@
-//! Two protocols beside each other in one process, over one link: a failure detector beside a multicast.
+//! Parallel composition: two protocols that run on the same node and share one link, such as a failure detector and a
+//! multicast.
 //!
-//! `Beside<A, B>` offers both ports as one, [`EitherPort`]: what is asked of it, and what it says, is the one's or the
-//! other's. So is what goes over the link. A layer above that needs two abstractions needs one port.
+//! `Beside<A, B>` combines the two ports into one [`EitherPort`]. Every request, indication and message is wrapped in
+//! an [`Either`] that identifies its protocol. A layer that depends on two abstractions can therefore be stacked on a
+//! single port.
+//!
+//! # Examples
+//!
+//! ```
+//! use sim_core::kernel::prelude::*;
+//! use sim_core::kernel::test_harness::TestHarness;
+//!
+//! # #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+//! # struct Increment;
+//! # impl Protocol for Increment {
+//! #     type Offers = Net<u32>;
+//! #     type Needs = Net<u32>;
+//! #     type Timer = Never;
+//! #     type Disk = ();
+//! #     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+//! #         match event {
+//! #             Event::Request(Transmit { to, msg }) => fx.send(to, msg + 1),
+//! #             Event::Indication(arrival) => fx.indicate(arrival),
+//! #             _ => (),
+//! #         }
+//! #     }
+//! # }
+//! // `Increment` is a layer that adds one to every outgoing number.
+//! let mut harness = TestHarness::new(Increment.beside(Increment));
+//! let effects = harness.boot().request(Either::Right(Transmit { to: Group::All, msg: 5 })).effects();
+//! assert_eq!(effects, [Effect::Request(Transmit { to: Group::All, msg: Either::Right(6) })]);
+//! ```
 
-use super::disk::{Boot, Pair};
+use super::disk::{Boot, DiskPair};
 use super::either::Either;
-use super::invariant::{Invariant, Layer};
+use super::invariant::{Invariant, LayerRef};
 use super::port::{Arrival, Guarantee, Link, Payload, Transmit};
 use super::protocol::{Effect, Effects, Event, Protocol};
 use super::roles::EitherPort;
 
-/// `left` and `right` in one process; made by [`Protocol::beside`].
+/// Two protocols that run side by side on one node. Created by [`Protocol::beside`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Beside<A, B> {
-    /// The first.
+    /// The protocol that handles `Either::Left` events.
     pub left: A,
-    /// The second.
+    /// The protocol that handles `Either::Right` events.
     pub right: B,
 }
 
@@ -30,12 +59,12 @@ where
     type Offers = EitherPort<A::Offers, B::Offers>;
     type Needs = Link<Either<Ma, Mb>, Q>;
     type Timer = Either<A::Timer, B::Timer>;
-    type Disk = Pair<A::Disk, B::Disk>;
+    type Disk = DiskPair<A::Disk, B::Disk>;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(Boot { disk, incarnation }) => {
-                let Pair { upper, lower } = disk;
+                let DiskPair { upper, lower } = disk;
                 let disk = upper;
                 self.left(Event::Boot(Boot { disk, incarnation }), fx);
                 let disk = lower;
@@ -47,23 +76,23 @@ where
                 Either::Left(msg) => self.left(Event::Indication(Arrival { from, msg }), fx),
                 Either::Right(msg) => self.right(Event::Indication(Arrival { from, msg }), fx),
             },
-            Event::Timer(Either::Left(tag)) => self.left(Event::Timer(tag), fx),
-            Event::Timer(Either::Right(tag)) => self.right(Event::Timer(tag), fx),
+            Event::Timer(Either::Left(timer)) => self.left(Event::Timer(timer), fx),
+            Event::Timer(Either::Right(timer)) => self.right(Event::Timer(timer), fx),
         }
     }
 
     fn leave(&mut self, fx: &mut impl Effects<Self>) {
-        self.left.leave(&mut fx.through(Self::of_left));
-        self.right.leave(&mut fx.through(Self::of_right));
+        self.left.leave(&mut fx.map_effects(Self::wrap_left));
+        self.right.leave(&mut fx.map_effects(Self::wrap_right));
     }
 
     fn invariants() -> Vec<Invariant> {
         [A::invariants(), B::invariants()].concat()
     }
 
-    fn show<'a>(&'a self, disk: &'a Self::Disk, to: &mut dyn FnMut(Layer<'a>)) {
-        self.left.show(&disk.upper, to);
-        self.right.show(&disk.lower, to);
+    fn visit_layers<'a>(&'a self, disk: &'a Self::Disk, to: &mut dyn FnMut(LayerRef<'a>)) {
+        self.left.visit_layers(&disk.upper, to);
+        self.right.visit_layers(&disk.lower, to);
     }
 }
 
@@ -76,19 +105,19 @@ where
     Q: Guarantee,
 {
     fn left(&mut self, event: Event<A>, fx: &mut impl Effects<Self>) {
-        self.left.on(event, &mut fx.through(Self::of_left));
+        self.left.on(event, &mut fx.map_effects(Self::wrap_left));
     }
 
     fn right(&mut self, event: Event<B>, fx: &mut impl Effects<Self>) {
-        self.right.on(event, &mut fx.through(Self::of_right));
+        self.right.on(event, &mut fx.map_effects(Self::wrap_right));
     }
 
-    fn of_left(effect: Effect<A>) -> Effect<Self> {
+    fn wrap_left(effect: Effect<A>) -> Effect<Self> {
         let sent = |sent: Transmit<Ma>| sent.map(Either::Left);
         effect.map(sent, Either::Left, Either::Left, Either::Left)
     }
 
-    fn of_right(effect: Effect<B>) -> Effect<Self> {
+    fn wrap_right(effect: Effect<B>) -> Effect<Self> {
         let sent = |sent: Transmit<Mb>| sent.map(Either::Right);
         effect.map(sent, Either::Right, Either::Right, Either::Right)
     }
@@ -100,10 +129,10 @@ mod tests {
 
     use super::super::id::NodeId;
     use super::super::port::Perfect;
-    use super::super::rig::Rig;
+    use super::super::test_harness::TestHarness;
     use super::*;
 
-    /// Says what it hears, and sends what it is asked to; arms a timer when it boots.
+    /// A layer that forwards requests and indications unchanged, and arms a timer at boot.
     #[derive(Clone, Debug, PartialEq, Eq, Hash)]
     struct Echo<M>(PhantomData<fn() -> M>);
 
@@ -115,50 +144,50 @@ mod tests {
 
         fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
             match event {
-                Event::Boot(_) => fx.arm('t', super::super::time::Span::from_millis(1)),
+                Event::Boot(_) => fx.arm('t', super::super::time::SimDuration::from_millis(1)),
                 Event::Request(transmit) => fx.request(transmit),
-                Event::Indication(said) => fx.indicate(said),
+                Event::Indication(indication) => fx.indicate(indication),
                 Event::Timer(_) => fx.mark("timer"),
             }
         }
     }
 
-    /// Each of the two is asked, told and woken by itself, and what it does bears its side.
+    /// Each protocol receives only its own events, and its effects are tagged with its side.
     #[test]
-    fn the_two_do_not_mix() {
+    fn events_and_effects_are_routed_by_side() {
         let echo = Echo::<u8>(PhantomData).beside(Echo::<u16>(PhantomData));
-        let mut rig = Rig::new(echo);
-        let armed = rig.boot().effects();
-        let span = super::super::time::Span::from_millis(1);
+        let mut harness = TestHarness::new(echo);
+        let armed = harness.boot().effects();
+        let duration = super::super::time::SimDuration::from_millis(1);
         assert_eq!(
             armed,
             [
-                Effect::Arm(Either::Left('t'), span),
-                Effect::Arm(Either::Right('t'), span)
+                Effect::Arm(Either::Left('t'), duration),
+                Effect::Arm(Either::Right('t'), duration)
             ]
         );
-        let asked = rig
+        let requested = harness
             .request(Either::Right(Transmit {
                 to: NodeId(1).into(),
                 msg: 300,
             }))
             .effects();
         assert_eq!(
-            asked,
+            requested,
             [Effect::Request(Transmit {
                 to: NodeId(1).into(),
                 msg: Either::Right(300)
             })]
         );
         let from = NodeId(1);
-        let heard = rig
+        let indicated = harness
             .indication(Arrival {
                 from,
                 msg: Either::Left(3),
             })
             .effects();
         assert_eq!(
-            heard,
+            indicated,
             [Effect::Indicate(Either::Left(Arrival { from, msg: 3 }))]
         );
     }

@@ -1,11 +1,27 @@
-//! The canonical encoding of a value, folded into 64 bits.
+//! Platform-independent 64-bit hashing of serializable values.
 //!
-//! `std`'s hashes differ between targets (pointer width, byte order), so fingerprints are made from the serde form of
-//! a value: integers as 64-bit words, texts and byte strings as their length and their little-endian words, sequences
-//! as their length and their elements, enums as the number of the variant and its fields. Names play no part.
+//! The hashes in `std` depend on pointer width and byte order, so fingerprints use a canonical encoding of a value's
+//! serde representation instead:
 //!
-//! One step is `h ← fold((h ⊕ word) · K)`, where `·` gives 128 bits and `fold` is the exclusive or of its halves,
-//! plus a constant so that no state is a dead end.
+//! * An integer is one 64-bit word.
+//! * A string or byte string is its length followed by its little-endian words.
+//! * A sequence is its length followed by its elements.
+//! * An enum is its variant index followed by its fields.
+//!
+//! Type, field and variant names do not affect the hash.
+//!
+//! Each word updates the state as `h ← fold((h ⊕ word) · K) + C`. The product has 128 bits, and `fold` XORs its two
+//! halves. The constant `C` keeps the state from getting stuck at zero.
+//!
+//! # Examples
+//!
+//! ```
+//! use sim_core::kernel::canonical::digest;
+//!
+//! // The width of an integer affects the nominal size but not the hash.
+//! assert_eq!(digest(&7_u8).hash, digest(&7_u64).hash);
+//! assert_eq!((digest(&7_u8).size, digest(&7_u64).size), (1, 8));
+//! ```
 
 use core::fmt;
 
@@ -15,77 +31,81 @@ use serde::ser::{self, SerializeTuple, Serializer};
 const MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
 const OFFSET: u64 = 0xd1b5_4a32_d192_ed03;
 
-/// A 64-bit digest that takes one word after another.
+/// An incremental 64-bit hasher that gives the same result on every platform.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Fold(u64);
+pub struct StableHasher(u64);
 
-impl Default for Fold {
-    fn default() -> Fold {
-        Fold(OFFSET)
+impl Default for StableHasher {
+    fn default() -> StableHasher {
+        StableHasher(OFFSET)
     }
 }
 
-impl Fold {
-    /// Takes one word.
+impl StableHasher {
+    /// Adds one word to the hash.
     #[inline]
     #[expect(
         clippy::cast_possible_truncation,
-        reason = "the two halves of a 128-bit product"
+        reason = "splits a 128-bit product into its two halves"
     )]
-    pub fn word(&mut self, word: u64) {
-        let product = u128::from(self.0 ^ word) * u128::from(MULTIPLIER);
+    pub fn write_word(&mut self, write_word: u64) {
+        let product = u128::from(self.0 ^ write_word) * u128::from(MULTIPLIER);
         self.0 = (product as u64 ^ (product >> 64) as u64).wrapping_add(OFFSET);
     }
 
-    /// Takes a byte string: its length, then its little-endian words, the last filled up with zeros.
-    pub fn bytes(&mut self, bytes: &[u8]) {
-        Words::bytes(self, bytes);
+    /// Adds a byte string to the hash: its length, then its little-endian words. The last word is zero-padded.
+    pub fn write_bytes(&mut self, bytes: &[u8]) {
+        WordSink::write_bytes(self, bytes);
     }
 
-    /// The digest of all words so far.
+    /// Returns the hash of all words written so far.
     #[must_use]
-    pub const fn digest(self) -> u64 {
+    pub const fn finish(self) -> u64 {
         self.0
     }
 
-    /// Goes on where the digest of other words ended. So the digest of a pair can be made from that of its first half.
+    /// Creates a hasher that continues from an earlier `digest`. This allows hashing a pair without rehashing its first
+    /// element.
     #[must_use]
-    pub const fn resume(digest: u64) -> Fold {
-        Fold(digest)
+    pub const fn resume(digest: u64) -> StableHasher {
+        StableHasher(digest)
     }
 }
 
-/// The digest of a value and its nominal size.
+/// The hash, nominal size and message kind of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Digest {
-    /// 64 bits over the canonical encoding.
+    /// The 64-bit hash of the canonical encoding.
     pub hash: u64,
-    /// Bytes of the canonical encoding, with integers at their own width and lengths and variants at four bytes.
+    /// The nominal size in bytes. Integers count at their declared width. Lengths and variant indices count as four
+    /// bytes.
     pub size: u32,
-    /// The kind of a message: the name of its type or, if that is an enum, of its variant, as serde names it. Of an
-    /// [`Either`](super::either::Either), and of what serde calls so, what is inside counts; so does of the frame of a link
-    /// the message that it carries in a field `msg`. What has no name of its own is of the kind `""`.
+    /// The message kind: the serde name of the type or, for an enum, of the variant.
+    ///
+    /// An [`Either`](super::either::Either), or any type with that serde name, has the kind of its content. A link
+    /// frame has the kind of the message in its `msg` field. Unnamed values, such as integers, have the kind `""`.
     pub kind: &'static str,
 }
 
-/// The digest of `value`; the same on every target.
+/// Returns the digest of `value`, which is the same on every platform.
 ///
 /// # Panics
-/// If the value's own `Serialize` reports an error.
+/// Panics if the value's `Serialize` implementation fails.
 #[must_use]
 pub fn digest<T: Serialize + ?Sized>(value: &T) -> Digest {
-    let Encoder {
+    let CanonicalEncoder {
         words, size, kind, ..
-    } = encoded(value, Fold::default());
+    } = encode(value, StableHasher::default());
     Digest {
-        hash: words.digest(),
+        hash: words.finish(),
         size,
         kind: kind.unwrap_or_default(),
     }
 }
 
-/// The canonical encoding of a value, to be put into that of whatever contains the value: what is sent in one frame after
-/// another is encoded once.
+/// The cached canonical encoding of a value, which can be spliced into the encoding of an enclosing value.
+///
+/// A message that is sent in many frames then needs to be encoded only once.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Encoding {
     words: Vec<u64>,
@@ -94,62 +114,64 @@ pub struct Encoding {
 }
 
 impl Encoding {
-    /// The encoding of `value`.
+    /// Encodes `value`.
     ///
     /// # Panics
-    /// As [`digest`].
+    /// Panics if the value's `Serialize` implementation fails.
     #[must_use]
     pub fn of<T: Serialize + ?Sized>(value: &T) -> Encoding {
-        let Encoder {
+        let CanonicalEncoder {
             words, size, kind, ..
-        } = encoded(value, Vec::with_capacity(8));
+        } = encode(value, Vec::with_capacity(8));
         Encoding { words, size, kind }
     }
 
-    /// Serialises the value in the place of its own `Serialize`: a digest is the same as by that, and so are the bytes of
-    /// [`wire`](super::wire), if `bytes` gives those of the value.
+    /// Serializes the cached encoding in place of the original value.
+    ///
+    /// The resulting digest equals that of the original value. The [`wire`](super::wire) bytes are also equal, provided
+    /// that `bytes` returns the wire bytes of the original value.
     ///
     /// # Errors
-    /// Those of the serializer.
+    /// Returns any error from the serializer.
     pub fn serialize<S: Serializer>(
         &self,
         serializer: S,
         bytes: impl Fn() -> Vec<u8>,
     ) -> Result<S::Ok, S::Error> {
         let encoding = self;
-        serializer.serialize_newtype_struct(ENCODED, &Encoded { encoding, bytes })
+        serializer.serialize_newtype_struct(CACHED_MARKER, &Encoded { encoding, bytes })
     }
 }
 
-/// Serialises a message that travels in a frame which is not to be counted: its digest is that of `msg`, its bytes are those of
-/// `framed`.
+/// Serializes a framed message so that the frame does not affect the digest. The digest is that of `msg`, and the wire
+/// bytes are those of `framed`.
 ///
 /// # Errors
-/// Those of the serializer.
+/// Returns any error from the serializer.
 #[inline]
-pub fn uncounted<S: Serializer>(
+pub fn serialize_framed<S: Serializer>(
     serializer: S,
     msg: &impl Serialize,
     framed: &impl Serialize,
 ) -> Result<S::Ok, S::Error> {
-    serializer.serialize_newtype_struct(ENCODED, &Uncounted { msg, framed })
+    serializer.serialize_newtype_struct(CACHED_MARKER, &Framed { msg, framed })
 }
 
-/// By this name the encoder knows that it may have the encoding; others pay no heed to names.
-const ENCODED: &str = "$Encoded";
-/// By this name it knows that what follows is to be encoded after all.
-const ITSELF: &str = "$Itself";
+/// A marker name that switches the canonical encoder to accept a cached encoding. Other serializers ignore names.
+const CACHED_MARKER: &str = "$Encoded";
+/// A marker name that switches the canonical encoder back to encoding the next value normally.
+const UNCACHED_MARKER: &str = "$Itself";
 
-struct Uncounted<'a, M, F> {
+struct Framed<'a, M, F> {
     msg: &'a M,
     framed: &'a F,
 }
 
-impl<M: Serialize, F: Serialize> Serialize for Uncounted<'_, M, F> {
+impl<M: Serialize, F: Serialize> Serialize for Framed<'_, M, F> {
     #[inline]
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if serializer.is_human_readable() {
-            return serializer.serialize_newtype_struct(ITSELF, self.msg);
+            return serializer.serialize_newtype_struct(UNCACHED_MARKER, self.msg);
         }
         self.framed.serialize(serializer)
     }
@@ -162,20 +184,25 @@ struct Encoded<'a, F> {
 
 impl<F: Fn() -> Vec<u8>> Serialize for Encoded<'_, F> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        // In this place, and in no other, the encoder says that it is.
+        // The canonical encoder reports itself as human-readable only directly after the marker name.
         if serializer.is_human_readable() {
             let Encoding { words, size, kind } = self.encoding;
             let kind = kind.unwrap_or_default();
-            return serializer.serialize_newtype_variant(ENCODED, *size, kind, &InPlace(words));
+            return serializer.serialize_newtype_variant(
+                CACHED_MARKER,
+                *size,
+                kind,
+                &Unprefixed(words),
+            );
         }
-        InPlace(&(self.bytes)()).serialize(serializer)
+        Unprefixed(&(self.bytes)()).serialize(serializer)
     }
 }
 
-/// One after the other, without their number.
-struct InPlace<'a, T>(&'a [T]);
+/// A slice that is serialized without a length prefix.
+struct Unprefixed<'a, T>(&'a [T]);
 
-impl<T: Serialize> Serialize for InPlace<'_, T> {
+impl<T: Serialize> Serialize for Unprefixed<'_, T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut tuple = serializer.serialize_tuple(self.0.len())?;
         for item in self.0 {
@@ -185,86 +212,86 @@ impl<T: Serialize> Serialize for InPlace<'_, T> {
     }
 }
 
-fn encoded<T: Serialize + ?Sized, W: Words>(value: &T, words: W) -> Encoder<W> {
-    let mut encoder = Encoder {
+fn encode<T: Serialize + ?Sized, W: WordSink>(value: &T, words: W) -> CanonicalEncoder<W> {
+    let mut encoder = CanonicalEncoder {
         words,
         size: 0,
         kind: None,
-        takes_encoding: false,
+        accepts_cached: false,
     };
     value
         .serialize(&mut encoder)
-        .expect("a payload can be encoded");
+        .expect("payload serialization should not fail");
     encoder
 }
 
-/// What becomes of the words of an encoding.
-trait Words {
-    fn word(&mut self, word: u64);
+/// A consumer of encoded words.
+trait WordSink {
+    fn write_word(&mut self, write_word: u64);
 
-    /// A byte string: its length, then its little-endian words, the last filled up with zeros.
-    fn bytes(&mut self, bytes: &[u8]) {
-        self.word(bytes.len() as u64);
+    /// Writes a byte string: its length, then its little-endian words. The last word is zero-padded.
+    fn write_bytes(&mut self, bytes: &[u8]) {
+        self.write_word(bytes.len() as u64);
         for chunk in bytes.chunks(8) {
-            let mut word = [0; 8];
-            word[..chunk.len()].copy_from_slice(chunk);
-            self.word(u64::from_le_bytes(word));
+            let mut write_word = [0; 8];
+            write_word[..chunk.len()].copy_from_slice(chunk);
+            self.write_word(u64::from_le_bytes(write_word));
         }
     }
 }
 
-impl Words for Fold {
+impl WordSink for StableHasher {
     #[inline]
-    fn word(&mut self, word: u64) {
-        Fold::word(self, word);
+    fn write_word(&mut self, write_word: u64) {
+        StableHasher::write_word(self, write_word);
     }
 }
 
-impl Words for Vec<u64> {
-    fn word(&mut self, word: u64) {
-        self.push(word);
+impl WordSink for Vec<u64> {
+    fn write_word(&mut self, write_word: u64) {
+        self.push(write_word);
     }
 }
 
-struct Encoder<W> {
+struct CanonicalEncoder<W> {
     words: W,
     size: u32,
     kind: Option<&'static str>,
-    /// It is about to be given a value that has an [`Encoding`].
-    takes_encoding: bool,
+    /// Whether the next value may be a cached [`Encoding`].
+    accepts_cached: bool,
 }
 
-/// An `Either` says whose message it is, not what it is.
-pub(super) const TRANSPARENT: &str = "Either";
-/// In this field a frame carries a message.
-pub(super) const CARRIED: &str = "msg";
+/// The serde name of `Either`, which only routes a message and is skipped when determining its kind.
+pub(super) const TRANSPARENT_TYPE: &str = "Either";
+/// The name of the field in which a frame carries its message.
+pub(super) const MESSAGE_FIELD: &str = "msg";
 
-impl<W: Words> Encoder<W> {
-    /// The first name is the kind.
+impl<W: WordSink> CanonicalEncoder<W> {
+    /// Records `name` as the message kind, unless a kind is already known or the type is an `Either`.
     #[inline]
-    fn name(&mut self, of: &'static str, name: &'static str) {
-        if self.kind.is_none() && of != TRANSPARENT {
+    fn record_kind(&mut self, type_name: &'static str, name: &'static str) {
+        if self.kind.is_none() && type_name != TRANSPARENT_TYPE {
             self.kind = Some(name);
         }
     }
 
     #[inline]
-    fn put(&mut self, word: u64, bytes: u32) -> Result<(), NotEncoded> {
-        self.words.word(word);
+    fn put(&mut self, write_word: u64, bytes: u32) -> Result<(), EncodeError> {
+        self.words.write_word(write_word);
         self.size = self.size.saturating_add(bytes);
         Ok(())
     }
 
-    /// Takes words that have been made before. They are not of eight bytes each, but together of `size`.
-    fn take_encoding<T: Serialize + ?Sized>(
+    /// Splices in cached words. They add `size` bytes in total to the nominal size, rather than eight bytes each.
+    fn splice_cached<T: Serialize + ?Sized>(
         &mut self,
         size: u32,
         kind: &'static str,
         words: &T,
-    ) -> Result<(), NotEncoded> {
-        self.takes_encoding = false;
+    ) -> Result<(), EncodeError> {
+        self.accepts_cached = false;
         if !kind.is_empty() {
-            self.name(ENCODED, kind);
+            self.record_kind(CACHED_MARKER, kind);
         }
         let size = self.size.saturating_add(size);
         words.serialize(&mut *self)?;
@@ -272,58 +299,60 @@ impl<W: Words> Encoder<W> {
         Ok(())
     }
 
-    fn length(&mut self, length: Option<usize>) -> Result<&mut Self, NotEncoded> {
-        let length = length.ok_or(NotEncoded("a sequence of unknown length".into()))?;
+    fn length(&mut self, length: Option<usize>) -> Result<&mut Self, EncodeError> {
+        let length = length.ok_or(EncodeError(
+            "cannot encode a sequence of unknown length".into(),
+        ))?;
         self.put(length as u64, 4)?;
         Ok(self)
     }
 }
 
-/// The value's own `Serialize` failed, or it has a sequence whose length is not known.
+/// An encoding failure: the value's `Serialize` implementation failed, or a sequence has an unknown length.
 #[derive(Debug)]
-struct NotEncoded(String);
+struct EncodeError(String);
 
-impl fmt::Display for NotEncoded {
+impl fmt::Display for EncodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
 }
 
-impl core::error::Error for NotEncoded {}
+impl core::error::Error for EncodeError {}
 
-impl ser::Error for NotEncoded {
-    fn custom<T: fmt::Display>(message: T) -> NotEncoded {
-        NotEncoded(message.to_string())
+impl ser::Error for EncodeError {
+    fn custom<T: fmt::Display>(message: T) -> EncodeError {
+        EncodeError(message.to_string())
     }
 }
 
 macro_rules! integers {
     ($($name:ident: $type:ty => $bytes:literal),*) => {
-        $(fn $name(self, value: $type) -> Result<(), NotEncoded> {
+        $(fn $name(self, value: $type) -> Result<(), EncodeError> {
             self.put(u64::from(value), $bytes)
         })*
     };
 }
 
-/// A negative number is its two's complement.
+/// Implements the signed integer methods, which encode in two's complement.
 macro_rules! signed_integers {
     ($($name:ident: $type:ty => $bytes:literal),*) => {
-        $(fn $name(self, value: $type) -> Result<(), NotEncoded> {
+        $(fn $name(self, value: $type) -> Result<(), EncodeError> {
             self.put(u64::from_le_bytes(i64::from(value).to_le_bytes()), $bytes)
         })*
     };
 }
 
-impl<'a, W: Words> Serializer for &'a mut Encoder<W> {
+impl<'a, W: WordSink> Serializer for &'a mut CanonicalEncoder<W> {
     type Ok = ();
-    type Error = NotEncoded;
-    type SerializeSeq = &'a mut Encoder<W>;
-    type SerializeTuple = &'a mut Encoder<W>;
-    type SerializeTupleStruct = &'a mut Encoder<W>;
-    type SerializeTupleVariant = &'a mut Encoder<W>;
-    type SerializeMap = &'a mut Encoder<W>;
-    type SerializeStruct = &'a mut Encoder<W>;
-    type SerializeStructVariant = &'a mut Encoder<W>;
+    type Error = EncodeError;
+    type SerializeSeq = &'a mut CanonicalEncoder<W>;
+    type SerializeTuple = &'a mut CanonicalEncoder<W>;
+    type SerializeTupleStruct = &'a mut CanonicalEncoder<W>;
+    type SerializeTupleVariant = &'a mut CanonicalEncoder<W>;
+    type SerializeMap = &'a mut CanonicalEncoder<W>;
+    type SerializeStruct = &'a mut CanonicalEncoder<W>;
+    type SerializeStructVariant = &'a mut CanonicalEncoder<W>;
 
     integers!(
         serialize_bool: bool => 1, serialize_u8: u8 => 1, serialize_u16: u16 => 2, serialize_u32: u32 => 4,
@@ -333,20 +362,20 @@ impl<'a, W: Words> Serializer for &'a mut Encoder<W> {
         serialize_i8: i8 => 1, serialize_i16: i16 => 2, serialize_i32: i32 => 4, serialize_i64: i64 => 8
     );
 
-    fn serialize_f32(self, value: f32) -> Result<(), NotEncoded> {
+    fn serialize_f32(self, value: f32) -> Result<(), EncodeError> {
         self.put(u64::from(value.to_bits()), 4)
     }
 
-    fn serialize_f64(self, value: f64) -> Result<(), NotEncoded> {
+    fn serialize_f64(self, value: f64) -> Result<(), EncodeError> {
         self.put(value.to_bits(), 8)
     }
 
-    fn serialize_str(self, value: &str) -> Result<(), NotEncoded> {
+    fn serialize_str(self, value: &str) -> Result<(), EncodeError> {
         self.serialize_bytes(value.as_bytes())
     }
 
-    fn serialize_bytes(self, value: &[u8]) -> Result<(), NotEncoded> {
-        self.words.bytes(value);
+    fn serialize_bytes(self, value: &[u8]) -> Result<(), EncodeError> {
+        self.words.write_bytes(value);
         self.size = self
             .size
             .saturating_add(4)
@@ -354,31 +383,31 @@ impl<'a, W: Words> Serializer for &'a mut Encoder<W> {
         Ok(())
     }
 
-    fn serialize_none(self) -> Result<(), NotEncoded> {
+    fn serialize_none(self) -> Result<(), EncodeError> {
         self.put(0, 1)
     }
 
-    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<(), NotEncoded> {
+    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<(), EncodeError> {
         self.put(1, 1)?;
         value.serialize(self)
     }
 
-    fn serialize_unit(self) -> Result<(), NotEncoded> {
+    fn serialize_unit(self) -> Result<(), EncodeError> {
         Ok(())
     }
 
-    fn serialize_unit_struct(self, name: &'static str) -> Result<(), NotEncoded> {
-        self.name(name, name);
+    fn serialize_unit_struct(self, name: &'static str) -> Result<(), EncodeError> {
+        self.record_kind(name, name);
         Ok(())
     }
 
     fn serialize_unit_variant(
         self,
-        of: &'static str,
+        type_name: &'static str,
         index: u32,
         name: &'static str,
-    ) -> Result<(), NotEncoded> {
-        self.name(of, name);
+    ) -> Result<(), EncodeError> {
+        self.record_kind(type_name, name);
         self.put(u64::from(index), 4)
     }
 
@@ -386,90 +415,90 @@ impl<'a, W: Words> Serializer for &'a mut Encoder<W> {
         self,
         name: &'static str,
         value: &T,
-    ) -> Result<(), NotEncoded> {
+    ) -> Result<(), EncodeError> {
         match name {
-            ENCODED => self.takes_encoding = true,
-            ITSELF => self.takes_encoding = false,
-            _ => self.name(name, name),
+            CACHED_MARKER => self.accepts_cached = true,
+            UNCACHED_MARKER => self.accepts_cached = false,
+            _ => self.record_kind(name, name),
         }
         value.serialize(self)
     }
 
     fn serialize_newtype_variant<T: Serialize + ?Sized>(
         self,
-        of: &'static str,
+        type_name: &'static str,
         index: u32,
         name: &'static str,
         value: &T,
-    ) -> Result<(), NotEncoded> {
-        if of == ENCODED {
-            return self.take_encoding(index, name, value);
+    ) -> Result<(), EncodeError> {
+        if type_name == CACHED_MARKER {
+            return self.splice_cached(index, name, value);
         }
-        self.name(of, name);
+        self.record_kind(type_name, name);
         self.put(u64::from(index), 4)?;
         value.serialize(self)
     }
 
-    fn serialize_seq(self, length: Option<usize>) -> Result<Self, NotEncoded> {
+    fn serialize_seq(self, length: Option<usize>) -> Result<Self, EncodeError> {
         self.length(length)
     }
 
-    fn serialize_tuple(self, _: usize) -> Result<Self, NotEncoded> {
+    fn serialize_tuple(self, _: usize) -> Result<Self, EncodeError> {
         Ok(self)
     }
 
-    fn serialize_tuple_struct(self, name: &'static str, _: usize) -> Result<Self, NotEncoded> {
-        self.name(name, name);
+    fn serialize_tuple_struct(self, name: &'static str, _: usize) -> Result<Self, EncodeError> {
+        self.record_kind(name, name);
         Ok(self)
     }
 
     fn serialize_tuple_variant(
         self,
-        of: &'static str,
+        type_name: &'static str,
         index: u32,
         name: &'static str,
         _: usize,
-    ) -> Result<Self, NotEncoded> {
-        self.name(of, name);
+    ) -> Result<Self, EncodeError> {
+        self.record_kind(type_name, name);
         self.put(u64::from(index), 4)?;
         Ok(self)
     }
 
-    fn serialize_map(self, length: Option<usize>) -> Result<Self, NotEncoded> {
+    fn serialize_map(self, length: Option<usize>) -> Result<Self, EncodeError> {
         self.length(length)
     }
 
-    fn serialize_struct(self, name: &'static str, _: usize) -> Result<Self, NotEncoded> {
-        self.name(name, name);
+    fn serialize_struct(self, name: &'static str, _: usize) -> Result<Self, EncodeError> {
+        self.record_kind(name, name);
         Ok(self)
     }
 
     fn serialize_struct_variant(
         self,
-        of: &'static str,
+        type_name: &'static str,
         index: u32,
         name: &'static str,
         _: usize,
-    ) -> Result<Self, NotEncoded> {
-        self.name(of, name);
+    ) -> Result<Self, EncodeError> {
+        self.record_kind(type_name, name);
         self.put(u64::from(index), 4)?;
         Ok(self)
     }
 
     fn is_human_readable(&self) -> bool {
-        self.takes_encoding
+        self.accepts_cached
     }
 }
 
 macro_rules! compound {
     ($($trait:ident: $method:ident),*) => {
-        $(impl<W: Words> ser::$trait for &mut Encoder<W> {
+        $(impl<W: WordSink> ser::$trait for &mut CanonicalEncoder<W> {
             type Ok = ();
-            type Error = NotEncoded;
-            fn $method<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), NotEncoded> {
+            type Error = EncodeError;
+            fn $method<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), EncodeError> {
                 value.serialize(&mut **self)
             }
-            fn end(self) -> Result<(), NotEncoded> {
+            fn end(self) -> Result<(), EncodeError> {
                 Ok(())
             }
         })*
@@ -480,11 +509,11 @@ compound!(SerializeSeq: serialize_element, SerializeTuple: serialize_element, Se
 
 macro_rules! named {
     ($($trait:ident),*) => {
-        $(impl<W: Words> ser::$trait for &mut Encoder<W> {
+        $(impl<W: WordSink> ser::$trait for &mut CanonicalEncoder<W> {
             type Ok = ();
-            type Error = NotEncoded;
-            fn serialize_field<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> Result<(), NotEncoded> {
-                if name != CARRIED {
+            type Error = EncodeError;
+            fn serialize_field<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> Result<(), EncodeError> {
+                if name != MESSAGE_FIELD {
                     return value.serialize(&mut **self);
                 }
                 let frame = self.kind.take();
@@ -492,7 +521,7 @@ macro_rules! named {
                 self.kind = self.kind.or(frame);
                 Ok(())
             }
-            fn end(self) -> Result<(), NotEncoded> {
+            fn end(self) -> Result<(), EncodeError> {
                 Ok(())
             }
         })*
@@ -501,19 +530,19 @@ macro_rules! named {
 
 named!(SerializeStruct, SerializeStructVariant);
 
-impl<W: Words> ser::SerializeMap for &mut Encoder<W> {
+impl<W: WordSink> ser::SerializeMap for &mut CanonicalEncoder<W> {
     type Ok = ();
-    type Error = NotEncoded;
+    type Error = EncodeError;
 
-    fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), NotEncoded> {
+    fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), EncodeError> {
         key.serialize(&mut **self)
     }
 
-    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), NotEncoded> {
+    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), EncodeError> {
         value.serialize(&mut **self)
     }
 
-    fn end(self) -> Result<(), NotEncoded> {
+    fn end(self) -> Result<(), EncodeError> {
         Ok(())
     }
 }
@@ -522,13 +551,14 @@ impl<W: Words> ser::SerializeMap for &mut Encoder<W> {
 mod tests {
     use super::*;
 
-    /// Vectors computed by hand from the formula (in another language): they hold on every target.
+    /// The vectors were computed independently from the formula, in another language. They must match on every
+    /// platform.
     #[test]
-    fn agrees_with_the_published_vectors() {
+    fn matches_reference_vectors() {
         assert_eq!(
             digest(&0u8),
             digest(&0u64).with_size(1),
-            "the width of an integer plays no part in the hash"
+            "integer width must not affect the hash"
         );
         assert_eq!(digest(&7u32).hash, VECTORS[0]);
         assert_eq!(digest("hello").hash, VECTORS[1]);
@@ -536,9 +566,9 @@ mod tests {
         assert_eq!(digest(&Some((1u8, -1i64))).hash, VECTORS[3]);
     }
 
-    /// The outermost name, through an `Either`; a number or a text has none.
+    /// The kind is the outermost name other than `Either`. Numbers and strings have no kind.
     #[test]
-    fn a_kind_is_the_outermost_name() {
+    fn kind_is_the_outermost_name() {
         use super::super::either::Either;
         use super::super::id::NodeId;
 
@@ -563,14 +593,14 @@ mod tests {
         assert_eq!(
             digest(&Sealed { by, msg: 7u8 }).kind,
             "Sealed",
-            "it has no other"
+            "a frame around an unnamed message keeps the frame's kind"
         );
     }
 
-    /// In the digest of a frame and in its bytes, a message that was encoded before is what it is itself.
+    /// A frame has the same digest and wire bytes whether it contains a message or the message's cached encoding.
     #[test]
-    fn an_encoding_stands_for_its_value() {
-        use super::super::time::Span;
+    fn cached_encoding_is_equivalent_to_its_value() {
+        use super::super::time::SimDuration;
         use super::super::wire;
 
         #[derive(Serialize)]
@@ -581,22 +611,22 @@ mod tests {
 
         #[derive(Serialize)]
         enum Wire {
-            Said(String, Option<Span>),
+            Said(String, Option<SimDuration>),
         }
 
-        struct Before<'a, M>(&'a M, Encoding);
+        struct Cached<'a, M>(&'a M, Encoding);
 
-        impl<M: Serialize> Serialize for Before<'_, M> {
+        impl<M: Serialize> Serialize for Cached<'_, M> {
             fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
                 self.1.serialize(serializer, || wire::encode(self.0))
             }
         }
 
-        fn same<M: Serialize>(msg: &M) {
+        fn assert_equivalent<M: Serialize>(msg: &M) {
             let (seq, code) = (7, [1, 2, 3]);
-            let before = || Before(msg, Encoding::of(msg));
+            let before = || Cached(msg, Encoding::of(msg));
             let frames = [Frame::Msg { seq, msg, code }, Frame::Own(msg)];
-            let again = [
+            let cached_frames = [
                 Frame::Msg {
                     seq,
                     msg: before(),
@@ -604,19 +634,22 @@ mod tests {
                 },
                 Frame::Own(before()),
             ];
-            for (frame, again) in frames.iter().zip(&again) {
-                assert_eq!(digest(frame), digest(again));
-                assert_eq!(wire::encode(frame), wire::encode(again));
-                // What comes behind it is encoded as ever.
-                let behind = (again, Span::from_millis(1));
-                assert_eq!(digest(&(frame, Span::from_millis(1))), digest(&behind));
+            for (frame, cached_frames) in frames.iter().zip(&cached_frames) {
+                assert_eq!(digest(frame), digest(cached_frames));
+                assert_eq!(wire::encode(frame), wire::encode(cached_frames));
+                // Values after the cached encoding are encoded normally.
+                let followed = (cached_frames, SimDuration::from_millis(1));
+                assert_eq!(
+                    digest(&(frame, SimDuration::from_millis(1))),
+                    digest(&followed)
+                );
             }
         }
-        same(&Wire::Said(
+        assert_equivalent(&Wire::Said(
             "hello, world".into(),
-            Some(Span::from_millis(3)),
+            Some(SimDuration::from_millis(3)),
         ));
-        same(&7_u8);
+        assert_equivalent(&7_u8);
     }
 
     const VECTORS: [u64; 4] = [

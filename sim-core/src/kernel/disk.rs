@@ -1,4 +1,28 @@
-//! Stable storage: what a process still knows after a crash.
+//! Stable storage: state that survives a crash.
+//!
+//! # Examples
+//!
+//! ```
+//! use serde::{Deserialize, Serialize};
+//! use sim_core::kernel::disk::Disk;
+//!
+//! /// An append-only log of numbers.
+//! #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+//! struct NumberLog(Vec<u64>);
+//!
+//! impl Disk for NumberLog {
+//!     type Write = u64;
+//!
+//!     fn apply(&mut self, entry: u64) {
+//!         self.0.push(entry);
+//!     }
+//! }
+//!
+//! // The driver makes this call when the protocol calls `fx.persist(7)`.
+//! let mut log = NumberLog::default();
+//! log.apply(7);
+//! assert_eq!(log, NumberLog(vec![7]));
+//! ```
 
 use core::fmt::Debug;
 use core::hash::Hash;
@@ -9,25 +33,28 @@ use serde::{Deserialize, Serialize};
 use super::either::{Either, Never};
 use super::port::Payload;
 
-/// The stable storage of a layer: a value that changes by typed writes only.
+/// The stable storage of a layer, modeled as a value that changes only through typed writes.
 ///
-/// The driver owns it. A protocol sees it once, at [`Boot`], and changes it by [`Effect::Persist`], which is a
-/// barrier: nothing that follows it is visible before the write is durable. `()` is no storage at all. It is serialised
-/// where a database keeps a snapshot instead of every write, and where a recording says what a process booted with.
+/// The driver owns the value. A protocol reads it once, at [`Boot`], and updates it with [`Effect::Persist`]. Each
+/// write is a barrier: later effects become visible only after the write is durable. Use `()` for a layer without
+/// stable storage.
+///
+/// The value is serialized for storage snapshots and for recordings, which include the state that each node booted
+/// with.
 ///
 /// [`Effect::Persist`]: super::protocol::Effect::Persist
 #[diagnostic::on_unimplemented(
-    message = "`{Self}` is no disk",
-    label = "not stable storage",
-    note = "write `()` if the protocol keeps nothing, else `impl Disk for {Self}`, which says what a write changes"
+    message = "`{Self}` does not implement `Disk`",
+    label = "not a stable storage type",
+    note = "use `()` if the protocol persists nothing; otherwise add `impl Disk for {Self}` to define how writes are applied"
 )]
 pub trait Disk:
     Clone + Default + Eq + Hash + Debug + Serialize + DeserializeOwned + 'static
 {
-    /// One durable change.
+    /// A single durable update.
     type Write: Payload;
 
-    /// Carries out one write. The driver calls this, in the order in which the writes were asked for.
+    /// Applies one write. The driver calls this method in the order in which the writes were issued.
     fn apply(&mut self, write: Self::Write);
 }
 
@@ -39,16 +66,16 @@ impl Disk for () {
     }
 }
 
-/// The disks of two stacked layers side by side; a write goes to one of them.
+/// The combined stable storage of two composed layers. Each write goes to one of the two.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Pair<U, L> {
-    /// The disk of the upper layer.
+pub struct DiskPair<U, L> {
+    /// The storage of the upper (or left) layer.
     pub upper: U,
-    /// The disk of the lower layer.
+    /// The storage of the lower (or right) layer.
     pub lower: L,
 }
 
-impl<U: Disk, L: Disk> Disk for Pair<U, L> {
+impl<U: Disk, L: Disk> Disk for DiskPair<U, L> {
     type Write = Either<U::Write, L::Write>;
 
     fn apply(&mut self, write: Self::Write) {
@@ -59,17 +86,17 @@ impl<U: Disk, L: Disk> Disk for Pair<U, L> {
     }
 }
 
-/// The first event of a process in each of its lives: `<Init>`, or `<Recovery>` with what was stored (CGR 2.2.4).
+/// The first event of each incarnation of a node: `<Init>` or `<Recovery>` in Cachin, Guerraoui and Rodrigues (§2.2.4).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Boot<D> {
-    /// What the disk holds; the default value in the first life.
+    /// The contents of stable storage. The first incarnation gets the default value.
     pub disk: D,
-    /// How often the process has been started before: 0 in its first life.
+    /// The number of earlier starts of this node, so 0 on the first boot.
     pub incarnation: u32,
 }
 
 impl<D> Boot<D> {
-    /// True if the process has crashed before and now recovers.
+    /// Returns whether this boot is a restart rather than the node's first start.
     #[must_use]
     pub const fn is_recovery(&self) -> bool {
         self.incarnation > 0

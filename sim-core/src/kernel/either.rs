@@ -1,21 +1,34 @@
-//! Small sums: one of two values, or none at all.
+//! The sum types [`Either`] and [`Never`], used to compose protocols.
+//!
+//! # Examples
+//!
+//! ```
+//! use sim_core::kernel::either::Either;
+//!
+//! let value: Either<u32, char> = Either::Left(7);
+//! assert_eq!(value.left(), Some(7));
+//! assert_eq!(value.right(), None);
+//! assert_eq!(value.to_string(), "7");
+//! ```
 
 use core::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// One of two values. Timers and disk writes of a stack are the upper layer's (`Left`) or the lower's (`Right`);
-/// a cluster of two roles runs the one or the other protocol in each process.
+/// A value of one of two types.
+///
+/// In a stack, `Left` tags the timers and disk writes of the upper layer, and `Right` tags those of the lower layer. In
+/// a cluster with two roles, the variant selects the protocol that a node runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Either<A, B> {
-    /// The first: the upper layer, or the first role.
+    /// The first alternative: the upper layer or the first role.
     Left(A),
-    /// The second: the lower layer, or the second role.
+    /// The second alternative: the lower layer or the second role.
     Right(B),
 }
 
 impl<A, B> Either<A, B> {
-    /// The first, if it is that.
+    /// Returns the `Left` value, if any.
     pub fn left(self) -> Option<A> {
         match self {
             Either::Left(a) => Some(a),
@@ -23,7 +36,7 @@ impl<A, B> Either<A, B> {
         }
     }
 
-    /// The second, if it is that.
+    /// Returns the `Right` value, if any.
     pub fn right(self) -> Option<B> {
         match self {
             Either::Left(_) => None,
@@ -31,7 +44,7 @@ impl<A, B> Either<A, B> {
         }
     }
 
-    /// The first, if it is that.
+    /// Returns a reference to the `Left` value, if any.
     pub const fn as_left(&self) -> Option<&A> {
         match self {
             Either::Left(a) => Some(a),
@@ -39,7 +52,7 @@ impl<A, B> Either<A, B> {
         }
     }
 
-    /// The second, if it is that.
+    /// Returns a reference to the `Right` value, if any.
     pub const fn as_right(&self) -> Option<&B> {
         match self {
             Either::Left(_) => None,
@@ -48,7 +61,7 @@ impl<A, B> Either<A, B> {
     }
 }
 
-/// Prints what is inside.
+/// Formats the inner value without the variant name.
 impl<A: fmt::Display, B: fmt::Display> fmt::Display for Either<A, B> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -58,7 +71,7 @@ impl<A: fmt::Display, B: fmt::Display> fmt::Display for Either<A, B> {
     }
 }
 
-/// What cannot exist: the timer of a layer that has none, the write to a disk that is not there.
+/// A type with no values, such as the timer type of a layer that has no timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Never {}
 
@@ -76,6 +89,8 @@ impl Serialize for Never {
 
 impl<'de> Deserialize<'de> for Never {
     fn deserialize<D: Deserializer<'de>>(_: D) -> Result<Never, D::Error> {
-        Err(serde::de::Error::custom("there is no such value"))
+        Err(serde::de::Error::custom(
+            "cannot deserialize `Never`, which has no values",
+        ))
     }
 }

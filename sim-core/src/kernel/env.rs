@@ -1,224 +1,238 @@
-//! The world as one process may see it.
+//! A node's view of its environment: identity, topology, clocks and randomness.
+//!
+//! # Examples
+//!
+//! ```
+//! use sim_core::kernel::env::{ChoiceSource, Env};
+//! use sim_core::kernel::id::NodeId;
+//!
+//! let mut env = Env::new(NodeId(0), 3, ChoiceSource::scripted(&[2, 0]));
+//! assert_eq!(env.pick("peer", 3), 2);
+//! assert_eq!(env.pick("peer", 3), 0);
+//! ```
 
-use super::canonical::Fold;
+use super::canonical::StableHasher;
 use super::id::NodeId;
 use super::overlay::Overlay;
-use super::random::{Key, Probability, Sampler};
-use super::time::{LocalTime, Span};
+use super::random::{DrawKey, Probability, Sampler};
+use super::time::{LocalTime, SimDuration};
 
-/// What a driver tells a protocol about the world.
+/// The environment that a driver provides to a protocol.
 ///
-/// A driver keeps one and sets it before every event; a protocol reads it through [`Effects`](super::protocol::Effects).
+/// The driver updates it before every event. Protocols read it through [`Effects`](super::protocol::Effects).
 #[derive(Clone, Debug)]
 pub struct Env {
-    /// This process.
+    /// The ID of this node.
     pub me: NodeId,
-    /// How many processes there are.
+    /// The number of nodes in the cluster.
     pub nodes: u32,
-    /// Who is no member of the group at the start, but joins later; ascending.
-    pub newcomers: Vec<NodeId>,
-    /// Who is whose neighbour.
+    /// The nodes that are not initial members but join later, in ascending order.
+    pub late_joiners: Vec<NodeId>,
+    /// The overlay topology.
     pub overlay: Overlay,
-    /// The wall clock of this process.
+    /// The wall clock of this node.
     pub now: LocalTime,
-    /// The monotonic clock of this process.
+    /// The monotonic clock of this node.
     pub monotonic: LocalTime,
-    /// Where choices come from.
-    pub choices: Choices,
-    /// Digest of the answers that choices have been given: what a driver folds into its fingerprint.
-    pub answers: Fold,
-    /// How often this process has looked at its clocks: a clock that is off matters only to who reads it.
-    pub looks: Looks,
-    /// Copies for other processes that protocols have handed to built links; `None` if there are no such links. A link counts them;
-    /// nobody else looks but a driver.
-    pub handed_over: Option<u64>,
-    /// How far this process is in the adversary's hands. Honest protocols never look.
+    /// The source of random choices.
+    pub choices: ChoiceSource,
+    /// A hash of all random choices made so far. The driver includes it in the fingerprint.
+    pub choice_hash: StableHasher,
+    /// Counts of clock reads and sampled durations. A clock or slowdown fault fires only if the node uses the affected
+    /// value.
+    pub reads: ReadCounts,
+    /// The number of messages for other nodes that protocols have passed to a link layer, or `None` if there is no link
+    /// layer. The link layer updates this counter, and only the driver reads it.
+    pub link_sends: Option<u64>,
+    /// The Byzantine state of this node. Honest protocols never read it.
     pub adversary: Adversary,
-    /// How many thousandths of its time everything takes that this process draws a time for; `None`: as it was drawn.
-    pub pace: Option<u32>,
+    /// A multiplier, in permille, for every duration that this node samples. `None` leaves durations unchanged.
+    pub slowdown_permille: Option<u32>,
 }
 
-/// How often clocks were read.
+/// Counts of how often a node used values that faults can alter.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Looks {
-    /// The wall clock.
+pub struct ReadCounts {
+    /// The number of wall clock reads.
     pub wall: u64,
-    /// The monotonic clock.
+    /// The number of monotonic clock reads.
     pub monotonic: u64,
-    /// How often it drew how long something takes.
-    pub times: u64,
+    /// The number of durations sampled during a slowdown.
+    pub durations: u64,
 }
 
-/// What the adversary has decided for a Byzantine process. A behaviour is a bit, by its place in the process's list.
+/// The adversary's state for a Byzantine node. In the bit masks, bit `i` stands for the node's `i`-th behavior.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Adversary {
-    /// The behaviours that are in force; set by the driver.
+    /// A bit mask of the enabled behaviors, set by the driver.
     pub active: u64,
-    /// Those that made a difference since the driver last looked; set by whoever behaves so.
-    pub struck: u64,
-    /// Where its choices come from, apart from those of the honest code; `None`: from the same source.
-    pub key: Option<Key>,
-    /// How many choices it has made.
-    pub made: u32,
+    /// A bit mask of the behaviors that had an effect since the driver last checked, set by the Byzantine layer.
+    pub fired: u64,
+    /// The key for the adversary's random choices. If `None`, the adversary shares the honest code's source.
+    pub key: Option<DrawKey>,
+    /// The number of random choices that the adversary has made.
+    pub choice_count: u32,
 }
 
 impl Env {
-    /// An environment for a process of a cluster of `nodes`, at time zero.
+    /// Creates the environment of node `me` in a fully connected cluster of `nodes` nodes, at time zero.
     #[must_use]
-    pub fn new(me: NodeId, nodes: u32, choices: Choices) -> Env {
+    pub fn new(me: NodeId, nodes: u32, choices: ChoiceSource) -> Env {
         Env {
             me,
             nodes,
-            newcomers: Vec::new(),
+            late_joiners: Vec::new(),
             overlay: Overlay::complete(nodes),
             now: LocalTime::default(),
             monotonic: LocalTime::default(),
             choices,
-            answers: Fold::default(),
-            looks: Looks::default(),
-            handed_over: None,
+            choice_hash: StableHasher::default(),
+            reads: ReadCounts::default(),
+            link_sends: None,
             adversary: Adversary::default(),
-            pace: None,
+            slowdown_permille: None,
         }
     }
 
-    /// A choice among `0..n`, all equally likely.
+    /// Returns a uniformly random integer in `0..n`.
     ///
     /// # Panics
-    /// If `n` is 0, or if a list of prepared answers has ended or holds an answer that is not below `n`.
-    #[inline(always)] // The lane is a constant where the purpose is one.
-    pub fn pick(&mut self, why: &'static str, n: u32) -> u32 {
-        assert!(n > 0, "a choice `{why}` among nothing");
-        self.pick_in(lane(why), why, n)
+    /// Panics if `n` is 0, if the scripted choices are exhausted, or if the scripted value is not less than `n`.
+    #[inline(always)] // Inlining computes the lane at compile time for a constant label.
+    pub fn pick(&mut self, label: &'static str, n: u32) -> u32 {
+        assert!(n > 0, "cannot pick `{label}` from an empty range");
+        self.pick_in_lane(lane(label), label, n)
     }
 
     #[expect(
         clippy::cast_possible_truncation,
-        reason = "a choice below n fits into the type of n"
+        reason = "the result is less than n, which is a u32"
     )]
-    fn pick_in(&mut self, lane: u32, why: &'static str, n: u32) -> u32 {
-        let answer = match &mut self.choices {
-            Choices::Keyed { key, made } => {
-                let draws = key.at(u64::from(self.me.0), u64::from(*made));
-                *made += 1;
+    fn pick_in_lane(&mut self, lane: u32, label: &'static str, n: u32) -> u32 {
+        let value = match &mut self.choices {
+            ChoiceSource::Keyed { key, choice_count } => {
+                let draws = key.at(u64::from(self.me.0), u64::from(*choice_count));
+                *choice_count += 1;
                 draws.below(lane, u64::from(n)) as u32
             }
-            Choices::Listed { .. } => self.choices.listed_answer(),
+            ChoiceSource::Scripted { .. } => self.choices.next_scripted(),
         };
         assert!(
-            answer < n,
-            "the answer {answer} to `{why}` is not below {n}"
+            value < n,
+            "the value {value} for `{label}` must be less than {n}"
         );
-        self.answers.word(u64::from(answer));
-        answer
+        self.choice_hash.write_word(u64::from(value));
+        value
     }
 
-    /// A choice of the adversary among `0..n`: it moves no choice of the honest code.
+    /// Returns a uniformly random integer in `0..n` for the adversary, without affecting the honest code's choices.
     ///
     /// # Panics
-    /// As [`Env::pick`].
-    pub fn pick_for_adversary(&mut self, why: &'static str, n: u32) -> u32 {
+    /// Panics under the same conditions as [`Env::pick`].
+    pub fn pick_for_adversary(&mut self, label: &'static str, n: u32) -> u32 {
         let Some(key) = self.adversary.key else {
-            return self.pick(why, n);
+            return self.pick(label, n);
         };
-        let mut choices = Choices::Keyed {
+        let mut choices = ChoiceSource::Keyed {
             key,
-            made: self.adversary.made,
+            choice_count: self.adversary.choice_count,
         };
         std::mem::swap(&mut self.choices, &mut choices);
-        let answer = self.pick(why, n);
-        self.adversary.made = self.adversary.made.wrapping_add(1);
+        let value = self.pick(label, n);
+        self.adversary.choice_count = self.adversary.choice_count.wrapping_add(1);
         self.choices = choices;
-        answer
+        value
     }
 
-    /// A time drawn from a law. From a prepared list, the answer is a number of microseconds.
+    /// Samples a duration from a distribution. A scripted value is interpreted as microseconds.
     ///
     /// # Panics
-    /// If a list of prepared answers has ended.
+    /// Panics if the scripted choices are exhausted.
     #[inline]
-    pub fn draw(&mut self, why: &'static str, law: &Sampler) -> Span {
-        let time = match &mut self.choices {
-            Choices::Keyed { key, made } => {
-                let draws = key.at(u64::from(self.me.0), u64::from(*made));
-                *made += 1;
-                law.sample(draws, lane(why))
+    pub fn draw(&mut self, label: &'static str, sampler: &Sampler) -> SimDuration {
+        let duration = match &mut self.choices {
+            ChoiceSource::Keyed { key, choice_count } => {
+                let draws = key.at(u64::from(self.me.0), u64::from(*choice_count));
+                *choice_count += 1;
+                sampler.sample(draws, lane(label))
             }
-            Choices::Listed { .. } => Span::from_micros(u64::from(self.choices.listed_answer())),
+            ChoiceSource::Scripted { .. } => {
+                SimDuration::from_micros(u64::from(self.choices.next_scripted()))
+            }
         };
-        self.answers.word(time.as_nanos());
-        if let Some(permille) = self.pace {
-            self.looks.times += 1;
-            let ns = u128::from(time.as_nanos()) * u128::from(permille) / 1_000;
-            return Span::from_nanos(u64::try_from(ns).unwrap_or(u64::MAX));
+        self.choice_hash.write_word(duration.as_nanos());
+        if let Some(permille) = self.slowdown_permille {
+            self.reads.durations += 1;
+            let ns = u128::from(duration.as_nanos()) * u128::from(permille) / 1_000;
+            return SimDuration::from_nanos(u64::try_from(ns).unwrap_or(u64::MAX));
         }
-        time
+        duration
     }
 
-    /// True with probability `p`. From a prepared list, 0 is false and anything else true.
+    /// Returns `true` with probability `p`. A scripted value of 0 means `false`, and any other value means `true`.
     ///
     /// # Panics
-    /// If a list of prepared answers has ended.
+    /// Panics if the scripted choices are exhausted.
     #[inline]
-    pub fn chance(&mut self, why: &'static str, p: Probability) -> bool {
-        let answer = match &mut self.choices {
-            Choices::Keyed { key, made } => {
-                let draws = key.at(u64::from(self.me.0), u64::from(*made));
-                *made += 1;
-                draws.chance(lane(why), p)
+    pub fn chance(&mut self, label: &'static str, p: Probability) -> bool {
+        let value = match &mut self.choices {
+            ChoiceSource::Keyed { key, choice_count } => {
+                let draws = key.at(u64::from(self.me.0), u64::from(*choice_count));
+                *choice_count += 1;
+                draws.chance(lane(label), p)
             }
-            Choices::Listed { .. } => self.choices.listed_answer() != 0,
+            ChoiceSource::Scripted { .. } => self.choices.next_scripted() != 0,
         };
-        self.answers.word(u64::from(answer));
-        answer
+        self.choice_hash.write_word(u64::from(value));
+        value
     }
 }
 
-/// Where the answers to [`Env::pick`] and [`Env::chance`] come from.
+/// The source of the values that [`Env::pick`], [`Env::draw`] and [`Env::chance`] return.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Choices {
-    /// Keyed draws: the answer depends on the seed, the process, how many choices it made before, and the purpose.
+pub enum ChoiceSource {
+    /// Keyed draws. Each value depends only on the seed, the node, the number of its earlier choices and the label.
     Keyed {
-        /// The key of the purpose `Choice`.
-        key: Key,
-        /// How many choices this process has made.
-        made: u32,
+        /// The key for `Purpose::Choice`.
+        key: DrawKey,
+        /// The number of choices that this node has made.
+        choice_count: u32,
     },
-    /// A prepared list, as in a unit test or a replay.
-    Listed {
-        /// The answers in order.
-        answers: Vec<u32>,
-        /// How many have been given.
+    /// A fixed list of values, for unit tests and replays.
+    Scripted {
+        /// The values, in order.
+        values: Vec<u32>,
+        /// The index of the next value.
         next: usize,
     },
 }
 
-impl Choices {
-    /// The answers `answers`, in order, and then none.
+impl ChoiceSource {
+    /// Creates a source that returns the given values in order.
     #[must_use]
-    pub fn listed(answers: &[u32]) -> Choices {
-        Choices::Listed {
-            answers: answers.to_vec(),
+    pub fn scripted(values: &[u32]) -> ChoiceSource {
+        ChoiceSource::Scripted {
+            values: values.to_vec(),
             next: 0,
         }
     }
 
-    fn listed_answer(&mut self) -> u32 {
-        let Choices::Listed { answers, next } = self else {
+    fn next_scripted(&mut self) -> u32 {
+        let ChoiceSource::Scripted { values, next } = self else {
             return 0;
         };
-        let answer = answers
+        let value = values
             .get(*next)
-            .expect("more choices were asked for than were prepared");
+            .expect("the protocol made more random choices than were scripted");
         *next += 1;
-        *answer
+        *value
     }
 }
 
-/// The lane of a purpose: FNV-1a over its name. Part of the contract, like every number behind a draw.
+/// Returns the lane for a label, which is its FNV-1a hash. Changing this function changes every trace.
 #[inline(always)]
-const fn lane(why: &str) -> u32 {
-    let bytes = why.as_bytes();
+const fn lane(label: &str) -> u32 {
+    let bytes = label.as_bytes();
     let mut hash = 0x811c_9dc5_u32;
     let mut i = 0;
     while i < bytes.len() {

@@ -1,17 +1,30 @@
-//! Names of processes and of messages.
+//! Identifiers for nodes and messages.
+//!
+//! # Examples
+//!
+//! ```
+//! use sim_core::kernel::id::{MsgId, MsgIdGenerator, NodeId};
+//!
+//! let origin = NodeId(2);
+//! assert_eq!(origin.to_string(), "n2");
+//!
+//! let mut ids = MsgIdGenerator::new();
+//! assert_eq!(ids.next(origin), MsgId { origin, seq: 0 });
+//! assert_eq!(ids.next(origin).to_string(), "2.1");
+//! ```
 
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
-/// One process of the cluster: numbered `0..n`, the same in every driver.
+/// The ID of a node. Nodes are numbered `0..n`, in the same way under every driver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeId(pub u32);
 
 impl NodeId {
-    /// Stands for the whole cluster where a trace has to name a process. It is nobody's number.
+    /// A sentinel that stands for the whole cluster in a trace. No node has this ID.
     pub const ALL: NodeId = NodeId(u32::MAX);
 
-    /// The number as an index into a table with one row a node.
+    /// Returns the ID as an index into a per-node table.
     #[must_use]
     pub const fn index(self) -> usize {
         self.0 as usize
@@ -27,14 +40,15 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// A message as its origin numbered it: unique as long as the origin keeps count, as [`MsgIds`] does.
+/// A message ID, made of the original sender and a sequence number. Use [`MsgIdGenerator`] to generate unique IDs.
 ///
-/// Cachin, Guerraoui and Rodrigues assume that messages are unique; this is how a layer makes them so.
+/// The algorithms of Cachin, Guerraoui and Rodrigues assume that messages are unique. A layer meets this assumption by
+/// attaching an ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct MsgId {
-    /// The process that first sent it.
+    /// The node that first sent the message.
     pub origin: NodeId,
-    /// Its place among the messages of that process, from 0.
+    /// The sequence number among the messages of `origin`, starting at 0.
     pub seq: u32,
 }
 
@@ -44,20 +58,20 @@ impl fmt::Display for MsgId {
     }
 }
 
-/// The names that a process gives its messages, one after the other.
+/// A generator of consecutive message IDs for one node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct MsgIds {
+pub struct MsgIdGenerator {
     next: u32,
 }
 
-impl MsgIds {
-    /// All names are free.
+impl MsgIdGenerator {
+    /// Creates a generator that starts at sequence number 0.
     #[must_use]
     pub const fn new() -> Self {
-        MsgIds { next: 0 }
+        MsgIdGenerator { next: 0 }
     }
 
-    /// The name of the next message of `origin`, which is always the same process.
+    /// Returns the next message ID. Pass the same `origin` on every call.
     pub fn next(&mut self, origin: NodeId) -> MsgId {
         let seq = self.next;
         self.next += 1;

@@ -1,25 +1,27 @@
-//! Invariants: what must be true of the state of processes, whatever passes through their ports.
+//! Invariants over the internal state of nodes.
 //!
-//! Some promises cannot be seen at a port: that two logs agree up to their common end, or that a commit index never falls. A
-//! layer [declares](super::protocol::Protocol::invariants) such promises as functions over states. They are found wherever the
-//! layer stands in a stack or a role, and are judged after every event of a simulation in which somebody asks for them:
-//! `always log_matching`. They cost nothing when nobody does.
+//! Some guarantees are not visible at a port, for example that two logs agree on their common prefix, or that a commit
+//! index never decreases. A layer [declares](super::protocol::Protocol::invariants) such guarantees as predicates over
+//! its state. This works at any position in a stack and in any role.
+//!
+//! The simulator checks an invariant after every event if the scenario asserts it, as in `always log_matching`.
+//! Invariants that are not asserted cost nothing.
 //!
 //! ```
-//! use sim_core::kernel::invariant::{Invariant, Process};
+//! use sim_core::kernel::invariant::Invariant;
 //! use sim_core::kernel::prelude::*;
-//! use sim_core::kernel::property::Finding;
-//! use sim_core::kernel::time::Span;
+//! use sim_core::kernel::property::CheckResult;
+//! use sim_core::kernel::time::SimDuration;
 //! use sim_core::sim::{Setup, Sim};
 //!
-//! /// Takes the greatest number that it is told of.
+//! /// Tracks the largest number received.
 //! #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-//! struct Greatest(u32);
+//! struct Maximum(u32);
 //!
-//! # impl Port for Greatest { type Request = u32; type Indication = Never; }
-//! impl Protocol for Greatest {
+//! # impl Port for Maximum { type Request = u32; type Indication = Never; }
+//! impl Protocol for Maximum {
 //!     // …
-//! #     type Offers = Greatest;
+//! #     type Offers = Maximum;
 //! #     type Needs = Net<u32>;
 //! #     type Timer = Never;
 //! #     type Disk = ();
@@ -31,19 +33,19 @@
 //! #         }
 //! #     }
 //!     fn invariants() -> Vec<Invariant> {
-//!         vec![Invariant::of_steps::<Self>("never_falls", "The number of a process never falls.", |before, after| {
-//!             if after.0 < before.0 { Err(format!("it fell from {} to {}", before.0, after.0)) } else { Ok(()) }
+//!         vec![Invariant::step::<Self>("never_decreases", "A node's value never decreases.", |before, after| {
+//!             if after.0 < before.0 { Err(format!("value decreased from {} to {}", before.0, after.0)) } else { Ok(()) }
 //!         })]
 //!     }
 //! }
 //!
-//! // It takes the last one instead.
-//! let mut sim = Sim::new(Setup::new(2, 1), |_| Greatest(0));
-//! assert!(sim.watch_invariant("never_falls"));
-//! sim.request(Span::from_millis(1), NodeId(0), 7);
-//! sim.request(Span::from_millis(9), NodeId(0), 5);
-//! let Finding::Violated(violation) = &sim.run().verdicts[0].finding else { panic!() };
-//! assert_eq!(violation.what, "node 0: it fell from 7 to 5");
+//! // This implementation has a bug: it keeps the latest number instead of the largest.
+//! let mut sim = Sim::new(Setup::new(2, 1), |_| Maximum(0));
+//! assert!(sim.watch_invariant("never_decreases"));
+//! sim.request(SimDuration::from_millis(1), NodeId(0), 7);
+//! sim.request(SimDuration::from_millis(9), NodeId(0), 5);
+//! let CheckResult::Violated(violation) = &sim.run().verdicts[0].result else { panic!() };
+//! assert_eq!(violation.message, "node 0: value decreased from 7 to 5");
 //! ```
 
 use std::any::{Any, TypeId};
@@ -51,219 +53,234 @@ use std::borrow::Cow;
 use std::rc::Rc;
 
 use super::id::NodeId;
-use super::property::{About, Kind};
+use super::property::{PropertyInfo, PropertyKind};
 use super::protocol::Protocol;
 
-/// A process as invariants of the layer `P` see it.
+/// A read-only view of the layer `P` on one node, passed to invariants.
 #[derive(Debug)]
-pub struct Process<'a, P: Protocol> {
-    /// Which it is.
+pub struct NodeView<'a, P: Protocol> {
+    /// The ID of the node.
     pub node: NodeId,
     is_up: bool,
     state: &'a P,
     disk: &'a P::Disk,
 }
 
-impl<'a, P: Protocol> Process<'a, P> {
-    /// Its state, while it is up.
+impl<'a, P: Protocol> NodeView<'a, P> {
+    /// Returns the layer's volatile state, or `None` if the node is down.
     #[must_use]
     pub fn state(&self) -> Option<&'a P> {
         self.is_up.then_some(self.state)
     }
 
-    /// What its disk holds for certain: all that there is of a process that is down.
+    /// Returns the layer's durable state, which is available even while the node is down.
     #[must_use]
     pub const fn disk(&self) -> &'a P::Disk {
         self.disk
     }
 }
 
-/// A promise about the state of processes.
+/// A named predicate over the state of nodes.
 #[derive(Clone)]
 pub struct Invariant {
-    /// Its name and meaning.
-    pub about: About,
+    /// The name and description of the invariant.
+    pub info: PropertyInfo,
     layer: TypeId,
-    rule: Rule,
+    rule: Predicate,
 }
 
-/// Is it as it must be? An error is what is wrong, in a few words.
-pub type Judged = Result<(), String>;
+/// The result of checking an invariant. The error is a short description of the violation.
+pub type InvariantResult = Result<(), String>;
 
-type OfStates = dyn Fn(&[Found<'_>]) -> Judged;
-type OfTwo = dyn Fn(&dyn Any, &dyn Any) -> Judged;
+type GlobalPredicate = dyn Fn(&[NodeLayer<'_>]) -> InvariantResult;
+type BinaryPredicate = dyn Fn(&dyn Any, &dyn Any) -> InvariantResult;
 
-/// What an invariant says of layers whose type it knows, and nobody else.
+/// The type-erased predicate of an invariant.
 #[derive(Clone)]
-enum Rule {
-    /// About the states of all processes that run the layer, after every event.
-    States(Rc<OfStates>),
-    /// About the states of any two processes that are up.
-    Pairs(Rc<OfTwo>),
-    /// About the state of one process, before and after an event.
-    Steps(Rc<OfTwo>),
+enum Predicate {
+    /// A predicate over all nodes that run the layer, checked after every event.
+    Global(Rc<GlobalPredicate>),
+    /// A predicate over every pair of nodes that are up.
+    Pairwise(Rc<BinaryPredicate>),
+    /// A predicate over one node's state before and after an event.
+    Step(Rc<BinaryPredicate>),
 }
 
-/// A layer of a process, with its disk. Which it is can be told from its type.
+/// A type-erased reference to a layer and its stable storage.
 #[derive(Clone, Copy)]
-pub struct Layer<'a> {
-    of_type: TypeId,
+pub struct LayerRef<'a> {
+    type_id: TypeId,
     state: &'a dyn Any,
     disk: &'a dyn Any,
 }
 
-impl<'a> Layer<'a> {
-    /// The layer `P`.
-    pub fn of<P: Protocol>(state: &'a P, disk: &'a P::Disk) -> Layer<'a> {
-        Layer {
-            of_type: TypeId::of::<P>(),
+impl<'a> LayerRef<'a> {
+    /// Creates a reference to the layer `P`.
+    pub fn of<P: Protocol>(state: &'a P, disk: &'a P::Disk) -> LayerRef<'a> {
+        LayerRef {
+            type_id: TypeId::of::<P>(),
             state,
             disk,
         }
     }
 }
 
-/// A layer that was found in a process.
+/// A layer together with the node that runs it.
 #[derive(Clone, Copy)]
-pub(crate) struct Found<'a> {
+pub(crate) struct NodeLayer<'a> {
     pub(crate) node: NodeId,
     pub(crate) is_up: bool,
-    pub(crate) layer: Layer<'a>,
+    pub(crate) layer: LayerRef<'a>,
 }
 
 impl Invariant {
-    /// After every event, `rule` holds of the states of all processes that run the layer `P`.
-    pub fn of_states<P: Protocol>(
+    /// Creates an invariant over all nodes that run the layer `P`. `rule` must hold after every event.
+    pub fn global<P: Protocol>(
         name: &'static str,
-        meaning: &'static str,
-        rule: impl Fn(&[Process<'_, P>]) -> Judged + 'static,
+        description: &'static str,
+        rule: impl Fn(&[NodeView<'_, P>]) -> InvariantResult + 'static,
     ) -> Invariant {
-        let rule = move |all: &[Found<'_>]| {
-            let seen = all.iter().filter_map(|found| {
-                Some(Process {
-                    node: found.node,
-                    is_up: found.is_up,
-                    state: found.layer.state.downcast_ref()?,
-                    disk: found.layer.disk.downcast_ref()?,
+        let rule = move |all: &[NodeLayer<'_>]| {
+            let views = all.iter().filter_map(|entry| {
+                Some(NodeView {
+                    node: entry.node,
+                    is_up: entry.is_up,
+                    state: entry.layer.state.downcast_ref()?,
+                    disk: entry.layer.disk.downcast_ref()?,
                 })
             });
-            rule(&seen.collect::<Vec<_>>())
+            rule(&views.collect::<Vec<_>>())
         };
-        Invariant::new::<P>(name, meaning, Rule::States(Rc::new(rule)))
+        Invariant::new::<P>(name, description, Predicate::Global(Rc::new(rule)))
     }
 
-    /// `rule` holds of the states of any two processes that run the layer `P` and are up. Whoever comes first has the lower number.
+    /// Creates an invariant over every pair of nodes that run the layer `P` and are up. `rule` receives the node with
+    /// the lower ID first.
     ///
-    /// It is quicker than one [of all states](Invariant::of_states): only the pairs are judged of which one has handled an event.
-    pub fn of_pairs<P: Protocol>(
+    /// This is faster than a [global](Invariant::global) invariant, because only the pairs that include the node that
+    /// handled the event are checked.
+    pub fn pairwise<P: Protocol>(
         name: &'static str,
-        meaning: &'static str,
-        rule: impl Fn(&P, &P) -> Judged + 'static,
+        description: &'static str,
+        rule: impl Fn(&P, &P) -> InvariantResult + 'static,
     ) -> Invariant {
-        Invariant::new::<P>(name, meaning, Rule::Pairs(of_two(rule)))
+        Invariant::new::<P>(name, description, Predicate::Pairwise(erase_type(rule)))
     }
 
-    /// Whenever a process handles an event, `rule` holds of its state before and after. A process that recovers from a crash is a
-    /// new one: what it was before the crash is not compared.
-    pub fn of_steps<P: Protocol>(
+    /// Creates an invariant over state transitions. `rule` receives a node's state before and after each event. States
+    /// are not compared across a crash and restart.
+    pub fn step<P: Protocol>(
         name: &'static str,
-        meaning: &'static str,
-        rule: impl Fn(&P, &P) -> Judged + 'static,
+        description: &'static str,
+        rule: impl Fn(&P, &P) -> InvariantResult + 'static,
     ) -> Invariant {
-        Invariant::new::<P>(name, meaning, Rule::Steps(of_two(rule)))
+        Invariant::new::<P>(name, description, Predicate::Step(erase_type(rule)))
     }
 
-    fn new<P: Protocol>(name: &'static str, meaning: &'static str, rule: Rule) -> Invariant {
+    fn new<P: Protocol>(
+        name: &'static str,
+        description: &'static str,
+        rule: Predicate,
+    ) -> Invariant {
         Invariant {
-            about: About::new(name, Kind::Safety, meaning),
+            info: PropertyInfo::new(name, PropertyKind::Safety, description),
             layer: TypeId::of::<P>(),
             rule,
         }
     }
 
-    /// Is it about what an event does to one process, and not about all of them?
-    pub(crate) const fn is_of_steps(&self) -> bool {
-        matches!(self.rule, Rule::Steps(_))
+    /// Returns whether this is a step invariant.
+    pub(crate) const fn is_step(&self) -> bool {
+        matches!(self.rule, Predicate::Step(_))
     }
 
-    /// Holds it against the layers of all processes, or against those of `node` before and after an event. Who has a layer twice is
-    /// judged twice. None if there is nothing to compare.
-    pub(crate) fn judge(
+    /// Checks the invariant against the layers of all nodes or, for a step invariant, against the layers of `node`
+    /// before and after an event.
+    ///
+    /// If a node runs the layer more than once, each instance is checked separately. Returns `None` if there is no
+    /// previous state to compare.
+    pub(crate) fn check(
         &self,
-        all: &[Found<'_>],
-        (node, before, after): (NodeId, &[Found<'_>], &[Found<'_>]),
-    ) -> Option<Judged> {
+        all: &[NodeLayer<'_>],
+        (node, before, after): (NodeId, &[NodeLayer<'_>], &[NodeLayer<'_>]),
+    ) -> Option<InvariantResult> {
         match &self.rule {
-            Rule::States(rule) => {
-                let mut left = self.own(all);
-                if left.is_sorted_by(|one, next| one.node < next.node) {
-                    return Some(rule(&left));
+            Predicate::Global(rule) => {
+                let mut remaining = self.matching_layers(all);
+                if remaining.is_sorted_by(|one, next| one.node < next.node) {
+                    return Some(rule(&remaining));
                 }
                 loop {
-                    // The first of each process, then the second.
-                    let (mut first, mut others) = (Vec::with_capacity(left.len()), Vec::new());
-                    for &found in left.iter() {
-                        let has = first
+                    // Check the first instance on each node, then the second, and so on.
+                    let (mut first, mut others) = (Vec::with_capacity(remaining.len()), Vec::new());
+                    for &entry in remaining.iter() {
+                        let is_repeat = first
                             .last()
-                            .is_some_and(|last: &Found<'_>| last.node == found.node);
-                        if has { &mut others } else { &mut first }.push(found);
+                            .is_some_and(|last: &NodeLayer<'_>| last.node == entry.node);
+                        if is_repeat { &mut others } else { &mut first }.push(entry);
                     }
-                    let judged = rule(&first);
-                    if judged.is_err() || others.is_empty() {
-                        return Some(judged);
+                    let checked = rule(&first);
+                    if checked.is_err() || others.is_empty() {
+                        return Some(checked);
                     }
-                    left = Cow::Owned(others);
+                    remaining = Cow::Owned(others);
                 }
             }
-            Rule::Pairs(rule) => {
-                let own = self.own(all);
-                // The first of a process is compared with the first of others.
-                let number = |place: usize| {
-                    let earlier = own[..place].iter().rev();
-                    earlier.take_while(|it| it.node == own[place].node).count()
+            Predicate::Pairwise(rule) => {
+                let layers = self.matching_layers(all);
+                // The n-th instance on one node is compared only with the n-th instance on other nodes.
+                let instance = |index: usize| {
+                    let earlier = layers[..index].iter().rev();
+                    earlier
+                        .take_while(|it| it.node == layers[index].node)
+                        .count()
                 };
-                let changed = (0..own.len()).filter(|place| own[*place].node == node);
-                for (one, other) in changed.flat_map(|one| (0..own.len()).map(move |it| (one, it)))
+                let changed = (0..layers.len()).filter(|index| layers[*index].node == node);
+                for (one, other) in
+                    changed.flat_map(|one| (0..layers.len()).map(move |it| (one, it)))
                 {
-                    let (a, b) = (&own[one.min(other)], &own[one.max(other)]);
-                    if a.node == b.node || !a.is_up || !b.is_up || number(one) != number(other) {
+                    let (a, b) = (&layers[one.min(other)], &layers[one.max(other)]);
+                    if a.node == b.node || !a.is_up || !b.is_up || instance(one) != instance(other)
+                    {
                         continue;
                     }
-                    if let Err(what) = rule(a.layer.state, b.layer.state) {
-                        return Some(Err(format!("{} and {}: {what}", a.node, b.node)));
+                    if let Err(message) = rule(a.layer.state, b.layer.state) {
+                        return Some(Err(format!("{} and {}: {message}", a.node, b.node)));
                     }
                 }
                 Some(Ok(()))
             }
-            Rule::Steps(_) if before.is_empty() => None,
-            Rule::Steps(rule) => {
-                let (before, after) = (self.own(before), self.own(after));
+            Predicate::Step(_) if before.is_empty() => None,
+            Predicate::Step(rule) => {
+                let (before, after) = (self.matching_layers(before), self.matching_layers(after));
                 let pairs = before.iter().zip(after.iter());
-                let mut judged = pairs.map(|(a, b)| rule(a.layer.state, b.layer.state));
-                let wrong = judged.find(Result::is_err).unwrap_or(Ok(()));
-                Some(wrong.map_err(|what| format!("node {}: {what}", node.0)))
+                let mut checked = pairs.map(|(a, b)| rule(a.layer.state, b.layer.state));
+                let result = checked.find(Result::is_err).unwrap_or(Ok(()));
+                Some(result.map_err(|message| format!("node {}: {message}", node.0)))
             }
         }
     }
 
-    /// The layers that it is about.
-    fn own<'f, 'a>(&self, all: &'f [Found<'a>]) -> Cow<'f, [Found<'a>]> {
-        let is_own = |found: &Found<'_>| self.is_about(found.layer);
-        match all.iter().all(is_own) {
+    /// Returns the layers that this invariant applies to.
+    fn matching_layers<'f, 'a>(&self, all: &'f [NodeLayer<'a>]) -> Cow<'f, [NodeLayer<'a>]> {
+        let applies = |entry: &NodeLayer<'_>| self.applies_to(entry.layer);
+        match all.iter().all(applies) {
             true => Cow::Borrowed(all),
-            false => all.iter().copied().filter(is_own).collect(),
+            false => all.iter().copied().filter(applies).collect(),
         }
     }
 
-    /// Is it about this layer?
+    /// Returns whether this invariant applies to `layer`.
     #[inline]
-    pub(crate) fn is_about(&self, layer: Layer<'_>) -> bool {
-        layer.of_type == self.layer
+    pub(crate) fn applies_to(&self, layer: LayerRef<'_>) -> bool {
+        layer.type_id == self.layer
     }
 }
 
-/// A rule about two layers of a type, for whoever does not know that type.
-fn of_two<P: Protocol>(rule: impl Fn(&P, &P) -> Judged + 'static) -> Rc<OfTwo> {
+/// Erases the layer type from a predicate over two states.
+fn erase_type<P: Protocol>(
+    rule: impl Fn(&P, &P) -> InvariantResult + 'static,
+) -> Rc<BinaryPredicate> {
     Rc::new(
         move |a: &dyn Any, b: &dyn Any| match (a.downcast_ref(), b.downcast_ref()) {
             (Some(a), Some(b)) => rule(a, b),

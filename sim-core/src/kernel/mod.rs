@@ -1,45 +1,68 @@
-//! The kernel: all that an author of protocols needs, and nothing of the simulator.
+//! The API for writing protocols and property checkers.
 //!
-//! Read [`protocol`] first, then [`port`] and [`stack`], then one layer in the `protocols` crate. The kernel never
-//! imports the engine.
+//! Start with [`protocol`], then read [`port`] and [`stack`], then one layer in the `protocols` crate. The kernel does
+//! not depend on the simulation engine.
 
 pub mod beside;
 pub mod canonical;
 pub mod disk;
-pub mod distribution;
 pub mod either;
 pub mod env;
+pub mod histogram;
 pub mod id;
-pub mod inner;
 pub mod invariant;
-pub mod kinds;
+pub mod message_kinds;
+pub mod nested;
 pub mod overlay;
 pub mod port;
 pub mod property;
 pub mod protocol;
 pub mod random;
 pub mod receivers;
-pub mod rig;
 pub mod roles;
 pub mod stack;
 pub mod summary;
+pub mod test_harness;
 pub mod text;
 pub mod time;
 pub mod wire;
 
-/// What a protocol file imports.
+/// The types and traits that most protocols need.
+///
+/// # Examples
+///
+/// ```
+/// use sim_core::kernel::prelude::*;
+///
+/// /// Sends a greeting to all other nodes at boot.
+/// #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+/// struct Greeter;
+///
+/// impl Protocol for Greeter {
+///     type Offers = Silent;
+///     type Needs = Net<String>;
+///     type Timer = Never;
+///     type Disk = ();
+///
+///     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+///         if let Event::Boot(_) = event {
+///             fx.send(Group::Others, String::from("hello"));
+///         }
+///     }
+/// }
+/// ```
 pub mod prelude {
     pub use super::beside::Beside;
     pub use super::disk::{Boot, Disk};
     pub use super::either::{Either, Never};
-    pub use super::id::{MsgId, MsgIds, NodeId};
+    pub use super::id::{MsgId, MsgIdGenerator, NodeId};
     pub use super::port::{
-        Arrival, AtLeast, Authentic, FairLoss, Fifo, Group, Guarantee, Ind, Link, Logged, Net,
+        Arrival, AtLeast, Authenticated, FairLoss, Fifo, Group, Guarantee, Ind, Link, Logged, Net,
         Payload, Perfect, Port, Req, Silent, Stubborn, Transmit,
     };
     pub use super::protocol::{Effect, Effects, Emit, Event, Node, Protocol};
     pub use super::random::Probability;
     pub use super::roles::EitherPort;
     pub use super::stack::Stack;
-    pub use super::time::{LocalTime, Span};
+    pub use super::time::{LocalTime, SimDuration};
 }

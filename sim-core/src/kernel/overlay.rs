@@ -1,13 +1,24 @@
-//! Overlays: who is whose neighbour.
+//! Overlay topologies: the graph of channels between nodes.
+//!
+//! # Examples
+//!
+//! ```
+//! use sim_core::kernel::id::NodeId;
+//! use sim_core::kernel::overlay::Overlay;
+//!
+//! let path = Overlay::from_edges(3, [(NodeId(0), NodeId(1)), (NodeId(1), NodeId(2))]);
+//! assert_eq!(path.degree(NodeId(1)), 2);
+//! assert_eq!(path.edges().count(), 2);
+//! ```
 
 use std::sync::Arc;
 
 use super::id::NodeId;
 
-/// A graph without loops over the processes `0..nodes`: to each of its neighbours a process has a channel. Nearly always they have one
-/// back; only a graph that was [made so](Overlay::from_arcs) is directed.
+/// A graph without self-loops over the nodes `0..nodes`. Each node has a channel to each of its neighbors. The graph is
+/// undirected unless it was created with [`Overlay::from_arcs`].
 ///
-/// A clone shares the edges.
+/// Clones share the edge storage.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Overlay(Graph);
 
@@ -17,7 +28,7 @@ enum Graph {
     Sparse(Arc<Adjacency>),
 }
 
-/// For each node the ascending list of its neighbours, one after the other.
+/// The sorted neighbor lists of all nodes, in compressed sparse row format.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Adjacency {
     starts: Vec<u32>,
@@ -31,35 +42,33 @@ impl Adjacency {
 }
 
 impl Overlay {
-    /// Everybody is everybody's neighbour; it takes no memory.
+    /// Returns the complete graph, which needs no memory for edges.
     #[must_use]
     pub const fn complete(nodes: u32) -> Overlay {
         Overlay(Graph::Complete(nodes))
     }
 
-    /// The graph of these edges. Their order and direction play no part; what is named twice counts once, and a loop
-    /// not at all.
+    /// Builds an undirected graph. Edge order and direction do not matter. Duplicate edges and self-loops are ignored.
     ///
     /// # Panics
-    /// If an edge names a node that is not below `nodes`, or if there are 2³¹ edges or more.
+    /// Panics if an endpoint is not less than `nodes`, or if there are 2³¹ or more edges.
     #[must_use]
     pub fn from_edges(nodes: u32, edges: impl IntoIterator<Item = (NodeId, NodeId)>) -> Overlay {
         let both = edges.into_iter().flat_map(|(a, b)| [(a, b), (b, a)]);
         Overlay::from_arcs(nodes, both)
     }
 
-    /// The directed graph of these edges: a process has a channel to those that it is joined to, and they have one back only if that
-    /// is there, too.
+    /// Builds a directed graph. The arc `(a, b)` gives `a` a channel to `b`, but not the reverse.
     ///
     /// # Panics
-    /// As [`Overlay::from_edges`].
+    /// Panics under the same conditions as [`Overlay::from_edges`].
     #[must_use]
     pub fn from_arcs(nodes: u32, arcs: impl IntoIterator<Item = (NodeId, NodeId)>) -> Overlay {
         let mut pairs: Vec<(NodeId, NodeId)> = Vec::new();
         for (a, b) in arcs {
             assert!(
                 a.0.max(b.0) < nodes,
-                "an edge {a}-{b} in a graph of {nodes} nodes"
+                "edge {a}-{b} is out of range for a graph of {nodes} nodes"
             );
             if a != b {
                 pairs.push((a, b));
@@ -74,38 +83,38 @@ impl Overlay {
         for node in 0..nodes as usize {
             starts[node + 1] += starts[node];
         }
-        let _ = u32::try_from(pairs.len()).expect("fewer than 2^31 edges");
+        let _ = u32::try_from(pairs.len()).expect("an overlay should have fewer than 2^31 edges");
         let lists = pairs.into_iter().map(|(_, to)| to).collect();
         Overlay(Graph::Sparse(Arc::new(Adjacency { starts, lists })))
     }
 
-    /// How many nodes there are.
+    /// Returns the number of nodes.
     #[must_use]
     pub fn nodes(&self) -> u32 {
         match &self.0 {
             Graph::Complete(nodes) => *nodes,
             Graph::Sparse(adjacency) => {
-                u32::try_from(adjacency.starts.len() - 1).expect("it was made from a u32")
+                u32::try_from(adjacency.starts.len() - 1).expect("the node count came from a u32")
             }
         }
     }
 
-    /// Is everybody everybody's neighbour by construction?
+    /// Returns whether the graph was created with [`Overlay::complete`].
     #[must_use]
     pub const fn is_complete(&self) -> bool {
         matches!(self.0, Graph::Complete(_))
     }
 
-    /// How much memory it takes, in bytes.
+    /// Returns the memory used by the edges, in bytes.
     #[must_use]
-    pub fn bytes(&self) -> u64 {
+    pub fn memory_bytes(&self) -> u64 {
         match &self.0 {
             Graph::Complete(_) => 0,
             Graph::Sparse(adjacency) => 4 * (adjacency.starts.len() + adjacency.lists.len()) as u64,
         }
     }
 
-    /// How many neighbours `node` has.
+    /// Returns the number of neighbors of `node`.
     #[must_use]
     pub fn degree(&self, node: NodeId) -> u32 {
         match &self.0 {
@@ -116,48 +125,49 @@ impl Overlay {
         }
     }
 
-    /// The neighbour number `place` of `node`, in ascending order from 0.
+    /// Returns the neighbor of `node` at `index`, with neighbors sorted by ID.
     ///
     /// # Panics
-    /// If it has no more than `place` neighbours.
+    /// Panics if `index` is not less than the degree of `node`.
     #[must_use]
-    pub fn neighbour(&self, node: NodeId, place: u32) -> NodeId {
+    pub fn neighbor(&self, node: NodeId, index: u32) -> NodeId {
         assert!(
-            place < self.degree(node),
-            "{node} has {} neighbours",
+            index < self.degree(node),
+            "neighbor index out of range: {node} has {} neighbors",
             self.degree(node)
         );
         match &self.0 {
-            Graph::Complete(_) => NodeId(place + u32::from(place >= node.0)),
-            Graph::Sparse(adjacency) => adjacency.list(node)[place as usize],
+            Graph::Complete(_) => NodeId(index + u32::from(index >= node.0)),
+            Graph::Sparse(adjacency) => adjacency.list(node)[index as usize],
         }
     }
 
-    /// The neighbours of `node`, ascending.
-    pub fn neighbours(&self, node: NodeId) -> impl Iterator<Item = NodeId> + '_ {
-        (0..self.degree(node)).map(move |place| self.neighbour(node, place))
+    /// Returns the neighbors of `node` in ascending order.
+    pub fn neighbors(&self, node: NodeId) -> impl Iterator<Item = NodeId> + '_ {
+        (0..self.degree(node)).map(move |index| self.neighbor(node, index))
     }
 
-    /// The place of `other` among the neighbours of `node`, if it is one.
+    /// Returns the index of `other` among the neighbors of `node`, or `None` if it is not a neighbor.
     #[must_use]
-    pub fn place(&self, node: NodeId, other: NodeId) -> Option<u32> {
+    pub fn neighbor_index(&self, node: NodeId, other: NodeId) -> Option<u32> {
         match &self.0 {
             Graph::Complete(nodes) => {
                 (other != node && other.0 < *nodes).then(|| other.0 - u32::from(other.0 > node.0))
             }
             Graph::Sparse(adjacency) => {
-                let place = adjacency.list(node).binary_search(&other).ok()?;
-                u32::try_from(place).ok()
+                let index = adjacency.list(node).binary_search(&other).ok()?;
+                u32::try_from(index).ok()
             }
         }
     }
 
-    /// All edges, each once, with the smaller node first if it leads both ways; in the order of the first.
+    /// Returns all edges, sorted by their first endpoint. A bidirectional edge appears once, with the smaller ID first.
     pub fn edges(&self) -> impl Iterator<Item = (NodeId, NodeId)> + '_ {
         (0..self.nodes()).map(NodeId).flat_map(move |node| {
-            let above = move |other: &NodeId| *other > node || self.place(*other, node).is_none();
-            self.neighbours(node)
-                .filter(above)
+            let is_listed_here =
+                move |other: &NodeId| *other > node || self.neighbor_index(*other, node).is_none();
+            self.neighbors(node)
+                .filter(is_listed_here)
                 .map(move |other| (node, other))
         })
     }
@@ -168,7 +178,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_graph_knows_its_neighbours() {
+    fn from_edges_ignores_duplicates_and_self_loops() {
         let edge = |a, b| (NodeId(a), NodeId(b));
         let graph = Overlay::from_edges(
             4,
@@ -179,35 +189,38 @@ mod tests {
             [edge(0, 1), edge(0, 2), edge(2, 3)]
         );
         assert_eq!(
-            (graph.degree(NodeId(0)), graph.neighbour(NodeId(2), 1)),
+            (graph.degree(NodeId(0)), graph.neighbor(NodeId(2), 1)),
             (2, NodeId(3))
         );
         assert_eq!(
-            [0, 1, 2, 3].map(|other| graph.place(NodeId(2), NodeId(other))),
+            [0, 1, 2, 3].map(|other| graph.neighbor_index(NodeId(2), NodeId(other))),
             [Some(0), None, None, Some(1)]
         );
     }
 
     #[test]
-    fn a_directed_graph_leads_one_way() {
+    fn from_arcs_builds_a_directed_graph() {
         let edge = |a, b| (NodeId(a), NodeId(b));
         let graph = Overlay::from_arcs(3, [edge(2, 0), edge(0, 1), edge(1, 0)]);
         assert_eq!(graph.edges().collect::<Vec<_>>(), [edge(0, 1), edge(2, 0)]);
-        assert_eq!(graph.place(NodeId(0), NodeId(2)), None);
-        assert_eq!(graph.place(NodeId(2), NodeId(0)), Some(0));
+        assert_eq!(graph.neighbor_index(NodeId(0), NodeId(2)), None);
+        assert_eq!(graph.neighbor_index(NodeId(2), NodeId(0)), Some(0));
     }
 
     #[test]
-    fn the_complete_graph_is_the_one_of_all_edges() {
-        let (short, long) = (
+    fn complete_graph_matches_its_explicit_edges() {
+        let (implicit, explicit) = (
             Overlay::complete(5),
             Overlay::from_edges(5, Overlay::complete(5).edges()),
         );
-        assert_eq!(long.edges().count(), 10);
+        assert_eq!(explicit.edges().count(), 10);
         for node in (0..5).map(NodeId) {
-            assert!(short.neighbours(node).eq(long.neighbours(node)));
+            assert!(implicit.neighbors(node).eq(explicit.neighbors(node)));
             for other in (0..5).map(NodeId) {
-                assert_eq!(short.place(node, other), long.place(node, other));
+                assert_eq!(
+                    implicit.neighbor_index(node, other),
+                    explicit.neighbor_index(node, other)
+                );
             }
         }
     }

@@ -1,8 +1,28 @@
-//! Ports: the interface of an abstraction, as data.
+//! Ports: the typed interfaces between protocol layers.
 //!
-//! Cachin, Guerraoui and Rodrigues describe every abstraction by its *requests* (what one may ask of it) and its
-//! *indications* (what it may say). A [`Port`] is that pair of types. A layer offers one port upward and needs one
-//! port below; two layers stack when these are the same type.
+//! Cachin, Guerraoui and Rodrigues (CGR) specify each abstraction by its *requests* (inputs from the layer above) and
+//! its *indications* (outputs to the layer above). A [`Port`] is that pair of types. Each layer offers one port to the
+//! layer above and needs one port from the layer below. Two layers can be stacked if the port that the upper one needs
+//! is the port that the lower one offers.
+//!
+//! # Examples
+//!
+//! ```
+//! use sim_core::kernel::port::{Ind, Port, Req};
+//!
+//! /// Consensus on an integer: a request proposes a value, and an indication reports the decision.
+//! #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+//! struct IntegerConsensus;
+//!
+//! impl Port for IntegerConsensus {
+//!     type Request = u64;
+//!     type Indication = u64;
+//! }
+//!
+//! let proposal: Req<IntegerConsensus> = 7;
+//! let decision: Ind<IntegerConsensus> = proposal;
+//! assert_eq!(decision, 7);
+//! ```
 
 use core::fmt::{Debug, Display};
 use core::hash::Hash;
@@ -14,57 +34,62 @@ use serde::{Deserialize, Serialize};
 use super::either::Never;
 use super::id::NodeId;
 
-/// What may travel through a port.
+/// A value that can pass through a port: a request, an indication or a message.
 ///
-/// `Display` is the short summary that a trace prints (the kernel cuts it at 60 characters): write it by hand, for
-/// people. `Serialize` is the canonical encoding, from which fingerprints and wire bytes are made; it must depend on
-/// the value alone. `DeserializeOwned` reads it back, from the wire or from a recording. `Ord` keeps floats out.
+/// This trait is implemented for every type that meets its bounds:
+///
+/// * `Display` gives the short, human-readable summary shown in traces, which is truncated to 60 characters.
+/// * `Serialize` defines the fingerprint and the wire bytes. Its output must depend only on the value.
+/// * `DeserializeOwned` decodes the value from the network or from a recording.
+/// * `Ord` rules out floating-point fields.
 #[diagnostic::on_unimplemented(
-    message = "`{Self}` cannot travel through a port",
+    message = "`{Self}` does not implement `Payload`, so it cannot pass through a port",
     label = "not a payload",
-    note = "write `#[payload]` before the type"
+    note = "add `#[payload]` to the type definition"
 )]
 pub trait Payload:
     Clone + Ord + Hash + Debug + Display + Serialize + DeserializeOwned + 'static
 {
 }
 
-#[diagnostic::do_not_recommend] // Else an error names each of these traits, and not what is missing.
+#[diagnostic::do_not_recommend] // Report the missing `Payload` rather than each of its supertraits.
 impl<T: Clone + Ord + Hash + Debug + Display + Serialize + DeserializeOwned + 'static> Payload
     for T
 {
 }
 
-/// The interface of an abstraction: what may be asked of it, and what it may say.
+/// The interface of an abstraction: its request and indication types.
 #[diagnostic::on_unimplemented(
-    message = "`{Self}` is no port",
+    message = "`{Self}` does not implement `Port`",
     label = "not a port",
-    note = "a port says what may be asked, and what may be said: `impl Port for {Self} {{ type Request = ..; type Indication = ..; }}`"
+    note = "a port defines request and indication types: `impl Port for {Self} {{ type Request = ..; type Indication = ..; }}`"
 )]
 pub trait Port: Clone + Eq + Hash + Debug + 'static {
-    /// From above: `<beb, Broadcast | m>`.
+    /// An input from the layer above, such as `<beb, Broadcast | m>`.
     type Request: Payload;
-    /// To above: `<beb, Deliver | p, m>`.
+    /// An output to the layer above, such as `<beb, Deliver | p, m>`.
     type Indication: Payload;
 }
 
-/// The requests of a port.
+/// The request type of the port `P`.
 pub type Req<P> = <P as Port>::Request;
-/// The indications of a port.
+/// The indication type of the port `P`.
 pub type Ind<P> = <P as Port>::Indication;
 
-/// To whom a message goes. A group is one effect, so that a driver may share the body among the receivers.
+/// The destination of a message. Sending to a group is a single effect, so the driver can share one message body among
+/// all receivers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Group {
-    /// One process, perhaps the sender itself.
+    /// A single node, which may be the sender.
     One(NodeId),
-    /// Every process, the sender included: the Π of the books.
+    /// All nodes, including the sender (Π in the literature).
     All,
-    /// Every process but the sender.
+    /// All nodes except the sender.
     Others,
-    /// The sender's neighbours in the overlay.
+    /// The sender's neighbors in the overlay.
     Neighbours,
-    /// The sender's neighbours but one: what flooding does with a copy that came from that one.
+    /// The sender's neighbors except the given one. Flooding uses this to avoid sending a message back to the previous
+    /// hop.
     NeighboursBut(NodeId),
 }
 
@@ -74,17 +99,17 @@ impl From<NodeId> for Group {
     }
 }
 
-/// Request of a link: `<pl, Send | q, m>`, for one receiver or for a group.
+/// A link request to send a message to a node or a group: `<pl, Send | q, m>`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Transmit<M> {
     /// The receivers.
     pub to: Group,
-    /// What they are to receive.
+    /// The message to send.
     pub msg: M,
 }
 
 impl<M> Transmit<M> {
-    /// The same with another message.
+    /// Transforms the message and keeps the receivers.
     #[inline]
     pub fn map<N>(self, to: impl FnOnce(M) -> N) -> Transmit<N> {
         let msg = to(self.msg);
@@ -104,17 +129,17 @@ impl<M: Display> Display for Transmit<M> {
     }
 }
 
-/// Indication of a link: `<pl, Deliver | p, m>`.
+/// A link indication that delivers a message: `<pl, Deliver | p, m>`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Arrival<M> {
-    /// The process that sent it.
+    /// The sender.
     pub from: NodeId,
-    /// What it sent.
+    /// The delivered message.
     pub msg: M,
 }
 
 impl<M> Arrival<M> {
-    /// The same with another message.
+    /// Transforms the message and keeps the sender.
     #[inline]
     pub fn map<N>(self, to: impl FnOnce(M) -> N) -> Arrival<N> {
         let msg = to(self.msg);
@@ -124,7 +149,7 @@ impl<M> Arrival<M> {
         }
     }
 
-    /// The same with another message, if there is one.
+    /// Transforms the message and keeps the sender. Returns `None` if the closure returns `None`.
     #[inline]
     pub fn filter_map<N>(self, to: impl FnOnce(M) -> Option<N>) -> Option<Arrival<N>> {
         let msg = to(self.msg)?;
@@ -141,10 +166,10 @@ impl<M: Display> Display for Arrival<M> {
     }
 }
 
-/// A point-to-point link that carries `M` with the guarantee `Q` (CGR ch. 2.4).
+/// The port of a point-to-point link that carries messages of type `M` with the guarantee `Q` (CGR §2.4).
 pub struct Link<M, Q>(PhantomData<fn() -> (M, Q)>);
 
-// By hand, as what is derived asks the same of `M` and `Q`: an error about a message would begin there.
+// Derived impls would add bounds on `M` and `Q`, and compiler errors about a message type would then point here.
 impl<M, Q> Clone for Link<M, Q> {
     fn clone(&self) -> Self {
         Link(PhantomData)
@@ -174,46 +199,50 @@ impl<M: Payload, Q: Guarantee> Port for Link<M, Q> {
     type Indication = Arrival<M>;
 }
 
-/// What every driver provides: a network that may lose, duplicate, delay and reorder.
+/// The raw network that every driver provides. It may lose, duplicate, delay and reorder messages.
 pub type Net<W> = Link<W, FairLoss>;
 
-/// A marker type that stands for a set of promised properties.
+/// A marker type for the set of properties that an abstraction guarantees.
 pub trait Guarantee: Clone + Eq + Hash + Debug + 'static {}
 
-/// Fair-loss links, CGR module 2.1: may lose, but not for ever; may duplicate, but not for ever; create nothing.
+/// Fair-loss links (CGR module 2.1). A message that is sent infinitely often is delivered infinitely often. Messages
+/// are duplicated only finitely often and are never created.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct FairLoss;
 
-/// Stubborn links, CGR module 2.2: what is sent once is delivered infinitely often.
+/// Stubborn links (CGR module 2.2). A message that is sent once is delivered infinitely often.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Stubborn;
 
-/// Perfect links, CGR module 2.3: between correct processes every message arrives, once.
+/// Perfect links (CGR module 2.3). Every message between correct processes is delivered exactly once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Perfect;
 
-/// Logged perfect links, CGR module 2.4: a message is in stable storage before it is delivered, so it is delivered once
-/// even if its receiver crashes and recovers.
+/// Logged perfect links (CGR module 2.4). Each message is persisted before delivery, so it is delivered exactly once
+/// even if the receiver crashes and recovers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Logged;
 
-/// FIFO perfect links, CGR algorithm 2.11: messages of one sender arrive in the order in which they were sent.
+/// FIFO perfect links (CGR algorithm 2.11). Messages from each sender are delivered in the order in which they were
+/// sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Fifo;
 
-/// Authenticated perfect links, CGR module 2.5: nobody can speak in the name of a correct process.
+/// Authenticated perfect links (CGR module 2.5). No process can forge a message from a correct process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Authentic;
+pub struct Authenticated;
 
 impl Guarantee for FairLoss {}
 impl Guarantee for Stubborn {}
 impl Guarantee for Perfect {}
 impl Guarantee for Logged {}
 impl Guarantee for Fifo {}
-impl Guarantee for Authentic {}
+impl Guarantee for Authenticated {}
 
-/// `Q: AtLeast<G>` when whoever is promised `Q` is promised `G`. A layer that is content with several links asks for
-/// `Q: AtLeast<Perfect>`, and a stack over a weaker one does not compile.
+/// A guarantee that implies the guarantee `G`.
+///
+/// A layer that works over any perfect link uses the bound `Q: AtLeast<Perfect>`. Stacking it on a weaker link is a
+/// compile error.
 pub trait AtLeast<G: Guarantee>: Guarantee {}
 
 impl<G: Guarantee> AtLeast<G> for G {}
@@ -221,12 +250,12 @@ impl AtLeast<FairLoss> for Stubborn {}
 impl AtLeast<FairLoss> for Perfect {}
 impl AtLeast<FairLoss> for Logged {}
 impl AtLeast<FairLoss> for Fifo {}
-impl AtLeast<FairLoss> for Authentic {}
+impl AtLeast<FairLoss> for Authenticated {}
 impl AtLeast<Perfect> for Logged {}
 impl AtLeast<Perfect> for Fifo {}
-impl AtLeast<Perfect> for Authentic {}
+impl AtLeast<Perfect> for Authenticated {}
 
-/// A port through which nothing passes: for protocols that start by themselves and say nothing.
+/// A port without requests or indications, for protocols that start on their own and report nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Silent;
 

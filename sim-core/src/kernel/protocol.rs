@@ -1,16 +1,54 @@
-//! The protocol interface: one handler, effects as data.
+//! The [`Protocol`] trait: a state machine that handles events and emits effects.
 //!
-//! A protocol layer is a plain value. It takes one [`Event`] and emits [`Effect`]s into a buffer that its driver owns.
-//! It has no other way to touch the world: no clock, no socket, no thread, no hidden randomness. So the same value
-//! runs in the simulator, on real sockets and in a replay, and a driver can log its effects, cut them at any point by
-//! a crash, tamper with them and compare them.
+//! A protocol layer is a plain value. It handles one [`Event`] at a time and emits [`Effect`]s into a buffer. It never
+//! accesses a system clock, socket, thread or random number generator directly. A *driver* owns the buffer and performs
+//! the I/O, so the same code runs in the simulator, on real sockets and in a replay. The driver can also log, alter and
+//! compare effects, or discard the remaining ones to simulate a crash.
 //!
-//! # The rule of interpretation
+//! # Execution model
 //!
-//! Every driver does this and nothing else: take one event; set the [`Env`] (the clocks of this process, the source of
-//! its choices); call [`Protocol::on`]; carry out the effects **in order**. A `Persist` is a barrier: what follows it
-//! is not visible before it is durable. A crash may fall between any two effects, and inside a group send between any
-//! two copies.
+//! Every driver repeats the same steps:
+//!
+//! 1. Take the next event.
+//! 2. Update the [`Env`] with the node's clocks and its source of random choices.
+//! 3. Call [`Protocol::on`].
+//! 4. Execute the effects **in order**.
+//!
+//! `Persist` is a barrier: later effects become visible only after the write is durable. A node can crash between any
+//! two effects, and between any two messages of a group send.
+//!
+//! # Examples
+//!
+//! ```
+//! use sim_core::kernel::prelude::*;
+//! use sim_core::kernel::test_harness::TestHarness;
+//!
+//! const PERIOD: SimDuration = SimDuration::from_millis(100);
+//!
+//! /// Broadcasts a numbered heartbeat once per period.
+//! #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+//! struct Heartbeats {
+//!     count: u64,
+//! }
+//!
+//! impl Protocol for Heartbeats {
+//!     type Offers = Silent;
+//!     type Needs = Net<u64>;
+//!     type Timer = u8;
+//!     type Disk = ();
+//!
+//!     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+//!         if matches!(event, Event::Boot(_) | Event::Timer(_)) {
+//!             self.count += 1;
+//!             fx.send(Group::Others, self.count);
+//!             fx.arm(0, PERIOD);
+//!         }
+//!     }
+//! }
+//!
+//! let effects = TestHarness::new(Heartbeats { count: 0 }).boot().effects();
+//! assert_eq!(effects, [Effect::Request(Transmit { to: Group::Others, msg: 1 }), Effect::Arm(0, PERIOD)]);
+//! ```
 
 use core::fmt::{Debug, Display};
 use core::hash::Hash;
@@ -22,60 +60,66 @@ use super::beside::Beside;
 use super::disk::{Boot, Disk};
 use super::env::Env;
 use super::id::NodeId;
-use super::inner::Through;
-use super::invariant::{Invariant, Layer};
+use super::invariant::{Invariant, LayerRef};
+use super::nested::MappedEffects;
 use super::port::{Group, Ind, Net, Payload, Port, Req, Transmit};
 use super::random::{Probability, Sampler};
 use super::stack::Stack;
-use super::time::{LocalTime, Span};
+use super::time::{LocalTime, SimDuration};
 
-/// A protocol layer: a value with one handler.
+/// A protocol layer: a deterministic state machine with a single event handler.
 ///
-/// `Clone + Eq + Hash` make a hash map in its state a type error and let drivers fork, compare and search it.
+/// The `Clone + Eq + Hash` bounds let drivers fork, compare and explore states. They also rule out `HashMap` fields,
+/// whose iteration order is nondeterministic.
 #[diagnostic::on_unimplemented(
-    message = "`{Self}` is no protocol",
+    message = "`{Self}` does not implement `Protocol`",
     label = "not a protocol",
-    note = "a protocol has a handler for its events: `impl Protocol for {Self}`; its state is `Clone, Debug, PartialEq, Eq, Hash`"
+    note = "add `impl Protocol for {Self}`, and derive `Clone, Debug, PartialEq, Eq, Hash`"
 )]
 pub trait Protocol: Clone + Eq + Hash + Debug + 'static {
-    /// The port above: what this layer may be asked, and what it says.
+    /// The port that this layer provides to the layer above.
     type Offers: Port;
-    /// The port below: what this layer asks, and what it is told.
+    /// The port that this layer requires from the layer below.
     type Needs: Port;
-    /// Names its timers; at most one of each name is pending. [`Never`](super::either::Never) if it has none.
-    type Timer: Tag;
-    /// Its stable storage; `()` if it has none.
+    /// The type that identifies this layer's timers, or [`Never`](super::either::Never) if it has none. At most one
+    /// timer per ID is pending.
+    type Timer: TimerId;
+    /// The layer's stable storage, or `()` if it has none.
     type Disk: Disk;
 
-    /// Takes one event and emits what follows from it.
+    /// Handles one event and emits the resulting effects.
     ///
-    /// For equal value, event, clocks and choices the effects are equal. What the network brought must not make it
-    /// panic: bad input is dropped and marked. A broken invariant of its own is an `assert!`, in release builds too.
+    /// The handler must be deterministic: the same state, event, clocks and random choices must produce the same
+    /// effects. It must not panic on input from the network. Drop invalid input and record a mark instead. Check
+    /// internal invariants with `assert!`, so that release builds check them too.
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>);
 
-    /// The process leaves its group: what its layers do here are its last words. It hears of nothing more until it joins again, and
-    /// then it boots. By default a layer leaves without a word.
+    /// Handles a graceful departure from the group, for example by sending a final message.
+    ///
+    /// The node receives no further events until it rejoins, and then it boots again. The default implementation does
+    /// nothing.
     fn leave(&mut self, fx: &mut impl Effects<Self>) {
         let _ = fx;
     }
 
-    /// What must be true of its state, besides what its port promises; see [`invariant`](super::invariant).
+    /// Returns the invariants over this layer's state. See [`invariant`](super::invariant).
     #[must_use]
     fn invariants() -> Vec<Invariant> {
         Vec::new()
     }
 
-    /// Shows this layer to invariants, or, if it is made of layers, each of them.
-    fn show<'a>(&'a self, disk: &'a Self::Disk, to: &mut dyn FnMut(Layer<'a>)) {
-        to(Layer::of(self, disk));
+    /// Passes this layer to the invariant checker. A composite protocol overrides this method to visit each of its
+    /// layers.
+    fn visit_layers<'a>(&'a self, disk: &'a Self::Disk, to: &mut dyn FnMut(LayerRef<'a>)) {
+        to(LayerRef::of(self, disk));
     }
 
-    /// This layer on top of `lower`. Chains group to the left: `a.over(b).over(c)`.
+    /// Stacks this layer on top of `lower`. Calls can be chained from top to bottom: `a.over(b).over(c)`.
     fn over<L: Protocol<Offers = Self::Needs>>(self, lower: L) -> Stack<Self, L> {
         Stack { upper: self, lower }
     }
 
-    /// This layer and `other` in one process, over one link that carries the messages of both.
+    /// Runs this layer and `other` side by side on one node, sharing one link.
     fn beside<B: Protocol>(self, other: B) -> Beside<Self, B> {
         Beside {
             left: self,
@@ -84,59 +128,63 @@ pub trait Protocol: Clone + Eq + Hash + Debug + 'static {
     }
 }
 
-/// The name of a timer: a small value. `Display` is what a trace prints.
+/// A small value that identifies a timer. Traces show its `Display` output.
 #[diagnostic::on_unimplemented(
-    message = "`{Self}` cannot name a timer",
-    label = "not the name of a timer",
-    note = "write `#[payload(Copy)]` before the type, or `Never` if the protocol has no timers"
+    message = "`{Self}` cannot be used as a timer ID",
+    label = "not a timer ID",
+    note = "add `#[payload(Copy)]` to the type definition, or use `Never` if the protocol has no timers"
 )]
-pub trait Tag:
+pub trait TimerId:
     Copy + Ord + Hash + Debug + Display + Serialize + DeserializeOwned + 'static
 {
 }
 
 #[diagnostic::do_not_recommend]
-impl<T: Copy + Ord + Hash + Debug + Display + Serialize + DeserializeOwned + 'static> Tag for T {}
+impl<T: Copy + Ord + Hash + Debug + Display + Serialize + DeserializeOwned + 'static> TimerId
+    for T
+{
+}
 
-/// What can happen to a layer.
+/// An input to a protocol layer.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Event<P: Protocol> {
-    /// The process starts, or starts again after a crash. Always the first event of a life.
+    /// The node started or restarted. This is always the first event of an incarnation.
     Boot(Boot<P::Disk>),
-    /// The layer above asks for something.
+    /// A request from the layer above.
     Request(Req<P::Offers>),
-    /// The layer below says something.
+    /// An indication from the layer below.
     Indication(Ind<P::Needs>),
-    /// A timer that was armed has run out.
+    /// A timer fired.
     Timer(P::Timer),
 }
 
-/// What a layer can do.
+/// An output of a protocol layer, which the driver executes.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Effect<P: Protocol> {
-    /// Ask the layer below for something.
+    /// Sends a request to the layer below.
     Request(Req<P::Needs>),
-    /// Say something to the layer above.
+    /// Sends an indication to the layer above.
     Indicate(Ind<P::Offers>),
-    /// Let a timer run for a span of the local monotonic clock. Arming a pending timer again replaces it.
-    Arm(P::Timer, Span),
-    /// Stop a timer; nothing happens if it is not pending.
+    /// Starts a timer with a duration on the local monotonic clock. Replaces a pending timer with the same ID.
+    Arm(P::Timer, SimDuration),
+    /// Cancels a timer. Does nothing if the timer is not pending.
     Disarm(P::Timer),
-    /// Change stable storage: a barrier.
+    /// Writes to stable storage. Later effects wait until the write is durable.
     Persist(<P::Disk as Disk>::Write),
-    /// Leave a named mark in the trace: a counter, an annotation, and a point that a scenario can demand to be reached.
+    /// Records a named event in the trace. Marks are counted, and a scenario can assert that one is reached.
     Mark(&'static str),
-    /// Say how much there is now of something that rises and falls, by its name.
-    Level(&'static str, u64),
+    /// Sets the current value of a named gauge.
+    Gauge(&'static str, u64),
 }
 
-/// Where the effects of a layer go: what a driver or a surrounding layer is to it. `dyn Emit<P>` lets it be compiled once for all
-/// of them.
+/// A sink for a layer's effects, implemented by drivers and enclosing layers.
+///
+/// The trait is dyn compatible, so a handler that uses `dyn Emit<P>` is compiled once for all sinks.
 pub trait Emit<P: Protocol> {
-    /// Puts one effect at the end of the list.
+    /// Appends an effect.
     fn emit(&mut self, effect: Effect<P>);
 
-    /// The world as this process may see it.
+    /// Returns the node's environment.
     fn env(&mut self) -> &mut Env;
 }
 
@@ -154,14 +202,14 @@ impl<P: Protocol, E: Emit<P> + ?Sized> Emit<P> for &mut E {
 
 impl<P: Protocol, E: Emit<P>> Effects<P> for E {}
 
-/// What a layer can do, and what it may know of the world.
+/// The API that an event handler uses to emit effects and to read its environment.
 pub trait Effects<P: Protocol>: Emit<P> {
-    /// Asks the layer below.
+    /// Sends a request to the layer below.
     fn request(&mut self, request: Req<P::Needs>) {
         self.emit(Effect::Request(request));
     }
 
-    /// Sends `msg` to one process or to a group, over a link below: `<pl, Send | q, m>`.
+    /// Sends `msg` to a node or a group over the link below: `<pl, Send | q, m>`.
     fn send<M: Payload>(&mut self, to: impl Into<Group>, msg: M)
     where
         P::Needs: Port<Request = Transmit<M>>,
@@ -169,117 +217,122 @@ pub trait Effects<P: Protocol>: Emit<P> {
         self.emit(Effect::Request(Transmit { to: to.into(), msg }));
     }
 
-    /// Tells the layer above.
+    /// Sends an indication to the layer above.
     fn indicate(&mut self, indication: Ind<P::Offers>) {
         self.emit(Effect::Indicate(indication));
     }
 
-    /// Lets the timer `tag` run for `span` of the monotonic clock; replaces one that is pending.
-    fn arm(&mut self, tag: P::Timer, span: Span) {
-        self.emit(Effect::Arm(tag, span));
+    /// Starts a timer that fires after `duration` on the monotonic clock. Replaces a pending timer with the same ID.
+    fn arm(&mut self, timer: P::Timer, duration: SimDuration) {
+        self.emit(Effect::Arm(timer, duration));
     }
 
-    /// Stops the timer `tag`.
-    fn disarm(&mut self, tag: P::Timer) {
-        self.emit(Effect::Disarm(tag));
+    /// Cancels a timer. Does nothing if the timer is not pending.
+    fn disarm(&mut self, timer: P::Timer) {
+        self.emit(Effect::Disarm(timer));
     }
 
-    /// Writes to stable storage; what is emitted after it becomes visible only once the write is durable.
+    /// Writes to stable storage. Later effects become visible only after the write is durable.
     fn persist(&mut self, write: <P::Disk as Disk>::Write) {
         self.emit(Effect::Persist(write));
     }
 
-    /// This process.
+    /// Returns the ID of this node.
     fn me(&mut self) -> NodeId {
         self.env().me
     }
 
-    /// How many processes there are, this one included.
+    /// Returns the number of nodes, including this one.
     fn nodes(&mut self) -> u32 {
         self.env().nodes
     }
 
-    /// Was this process a member of the group from the start? Who joins later is nobody to wait for before it is heard of.
-    fn is_founder(&mut self, node: NodeId) -> bool {
-        self.env().newcomers.binary_search(&node).is_err()
+    /// Returns whether `node` was a member of the group at the start of the run. A protocol should not wait for a node
+    /// that joins later until it has received a message from that node.
+    fn is_initial_member(&mut self, node: NodeId) -> bool {
+        self.env().late_joiners.binary_search(&node).is_err()
     }
 
-    /// How many neighbours this process has in the overlay.
+    /// Returns the number of this node's neighbors in the overlay.
     fn degree(&mut self) -> u32 {
         let env = self.env();
         env.overlay.degree(env.me)
     }
 
-    /// The neighbour number `place` of this process, in ascending order from 0.
+    /// Returns this node's neighbor at `index`, with neighbors sorted by ID.
     ///
     /// # Panics
-    /// If it has no more than `place` neighbours.
-    fn neighbour(&mut self, place: u32) -> NodeId {
+    /// Panics if `index` is not less than the node's degree.
+    fn neighbor(&mut self, index: u32) -> NodeId {
         let env = self.env();
-        env.overlay.neighbour(env.me, place)
+        env.overlay.neighbor(env.me, index)
     }
 
-    /// The wall clock of this process: it may be off, drift and be set back.
+    /// Reads this node's wall clock, which can be skewed, drift or jump backward.
     fn now(&mut self) -> LocalTime {
         let env = self.env();
-        env.looks.wall += 1;
+        env.reads.wall += 1;
         env.now
     }
 
-    /// The monotonic clock of this process: it may drift, but never steps. Timers run on it.
+    /// Reads this node's monotonic clock, which can drift but never jumps. Timers use this clock.
     fn monotonic(&mut self) -> LocalTime {
         let env = self.env();
-        env.looks.monotonic += 1;
+        env.reads.monotonic += 1;
         env.monotonic
     }
 
-    /// A choice among `0..n`, all equally likely. `why` names the purpose: choices of different purposes are independent.
+    /// Returns a uniformly random integer in `0..n`. `label` names the purpose of the choice. Choices with different
+    /// labels are independent.
     ///
     /// # Panics
-    /// If `n` is 0.
-    fn pick(&mut self, why: &'static str, n: u32) -> u32 {
-        self.env().pick(why, n)
+    /// Panics if `n` is 0.
+    fn pick(&mut self, label: &'static str, n: u32) -> u32 {
+        self.env().pick(label, n)
     }
 
-    /// A time drawn from a law, such as how long some work takes.
-    fn draw(&mut self, why: &'static str, law: &Sampler) -> Span {
-        self.env().draw(why, law)
+    /// Samples a duration, such as a service time, from a distribution.
+    fn draw(&mut self, label: &'static str, sampler: &Sampler) -> SimDuration {
+        self.env().draw(label, sampler)
     }
 
-    /// True with probability `p`.
-    fn chance(&mut self, why: &'static str, p: Probability) -> bool {
-        self.env().chance(why, p)
+    /// Returns `true` with probability `p`.
+    fn chance(&mut self, label: &'static str, p: Probability) -> bool {
+        self.env().chance(label, p)
     }
 
-    /// Leaves a named mark in the trace.
+    /// Records a named event in the trace.
     fn mark(&mut self, name: &'static str) {
         self.emit(Effect::Mark(name));
     }
 
-    /// Says how much there is now of something that rises and falls, such as the length of a queue. Scenarios can ask for it,
-    /// `max(queue) <= 100`, and draw it over time; it changes nothing else.
-    fn level(&mut self, name: &'static str, value: u64) {
-        self.emit(Effect::Level(name, value));
+    /// Sets the current value of a gauge, such as a queue length.
+    ///
+    /// Scenarios can plot a gauge over time and assert on it, as in `max(queue) <= 100`. Gauges do not affect the run.
+    fn gauge(&mut self, name: &'static str, value: u64) {
+        self.emit(Effect::Gauge(name, value));
     }
 
-    /// What a protocol [inside](super::inner) this one writes to: `outer` makes each of its effects one of this protocol.
+    /// Returns an effect sink for a [nested](super::nested) protocol. `outer` converts each of the nested protocol's
+    /// effects into an effect of this protocol.
     ///
-    /// A function is better than a closure: the type of a closure holds that of `self`, and grows with each layer.
+    /// Prefer a named function to a closure. A closure's type includes the type of `self`, so it grows with every
+    /// layer.
     #[inline]
-    fn through<I: Protocol, M: Fn(Effect<I>) -> Effect<P>>(
+    fn map_effects<I: Protocol, M: Fn(Effect<I>) -> Effect<P>>(
         &mut self,
         outer: M,
-    ) -> Through<'_, Self, M>
+    ) -> MappedEffects<'_, Self, M>
     where
         Self: Sized,
     {
-        Through { fx: self, outer }
+        MappedEffects { fx: self, outer }
     }
 }
 
-/// A complete program for one process: a protocol that needs nothing but the network.
+/// A complete program for one node: a protocol stack that needs only the raw network.
 pub trait Node: Protocol<Needs = Net<Self::Wire>> {
-    /// What it sends over the network.
+    /// The type of the messages sent over the network.
     type Wire: Payload;
 }
 

@@ -1,4 +1,15 @@
-//! Who gets a copy of a group send, and in which order: the same for drivers, layers and judges.
+//! Expands a [`Group`] into an ordered list of receivers. Drivers, layers and checkers all use this order.
+//!
+//! # Examples
+//!
+//! ```
+//! use sim_core::kernel::id::NodeId;
+//! use sim_core::kernel::overlay::Overlay;
+//! use sim_core::kernel::port::Group;
+//!
+//! let receivers: Vec<NodeId> = Group::Others.receivers(NodeId(1), &Overlay::complete(3)).collect();
+//! assert_eq!(receivers, [NodeId(0), NodeId(2)]);
+//! ```
 
 use std::ops::Range;
 
@@ -7,12 +18,12 @@ use super::overlay::Overlay;
 use super::port::Group;
 
 impl Group {
-    /// The members of the group as `from` sees it, in ascending order.
+    /// Returns the receivers of a message that `from` sends to this group, in ascending order.
     #[inline]
     #[must_use]
     pub fn receivers(self, from: NodeId, overlay: &Overlay) -> Receivers {
-        let but = match self {
-            Group::NeighboursBut(but) => overlay.place(from, but),
+        let excluded = match self {
+            Group::NeighboursBut(excluded) => overlay.neighbor_index(from, excluded),
             _ => None,
         };
         let count = match self {
@@ -20,63 +31,64 @@ impl Group {
             Group::All => overlay.nodes(),
             Group::Others => overlay.nodes() - 1,
             Group::Neighbours => overlay.degree(from),
-            Group::NeighboursBut(_) => overlay.degree(from) - u32::from(but.is_some()),
+            Group::NeighboursBut(_) => overlay.degree(from) - u32::from(excluded.is_some()),
         };
         Receivers {
             from,
             to: self,
             overlay: overlay.clone(),
-            but,
-            places: 0..count,
+            excluded,
+            indices: 0..count,
         }
     }
 
-    /// The place of a member among the receivers of what `from` sends, from 0.
+    /// Returns the zero-based index of `member` among the receivers of a message that `from` sends to this group.
     #[inline]
     #[must_use]
-    pub fn place(self, from: NodeId, member: NodeId, overlay: &Overlay) -> u32 {
-        let neighbour = |other| overlay.place(from, other);
+    pub fn receiver_index(self, from: NodeId, member: NodeId, overlay: &Overlay) -> u32 {
+        let neighbor_index = |other| overlay.neighbor_index(from, other);
         match self {
             Group::One(_) => 0,
             Group::All => member.0,
             Group::Others => member.0 - u32::from(member > from),
-            Group::Neighbours => neighbour(member).unwrap_or(0),
-            Group::NeighboursBut(but) => {
-                let left_out = neighbour(but).is_some() && but < member;
-                neighbour(member).unwrap_or(0) - u32::from(left_out)
+            Group::Neighbours => neighbor_index(member).unwrap_or(0),
+            Group::NeighboursBut(excluded) => {
+                let follows_excluded = neighbor_index(excluded).is_some() && excluded < member;
+                neighbor_index(member).unwrap_or(0) - u32::from(follows_excluded)
             }
         }
     }
 }
 
-/// The receivers of a group send, by their places. A clone shares the overlay.
+/// An indexed range of the receivers of a group send. Clones share the overlay.
 #[derive(Clone, Debug)]
 pub struct Receivers {
     from: NodeId,
     to: Group,
     overlay: Overlay,
-    /// The place that is left out of the list of neighbours.
-    but: Option<u32>,
-    places: Range<u32>,
+    /// The index of the excluded neighbor, if any.
+    excluded: Option<u32>,
+    indices: Range<u32>,
 }
 
 impl Receivers {
-    /// The places of those that are left.
+    /// Returns the indices of the remaining receivers.
     #[inline]
     #[must_use]
-    pub fn places(&self) -> Range<u32> {
-        self.places.clone()
+    pub fn indices(&self) -> Range<u32> {
+        self.indices.clone()
     }
 
-    /// The receivers, in order.
+    /// Returns the remaining receivers in order.
     pub fn iter(&self) -> impl Iterator<Item = NodeId> + '_ {
-        self.places.clone().map(|place| self.at(place))
+        self.indices.clone().map(|index| self.at(index))
     }
 
-    /// The same as two runs of neighbouring numbers, where the group and the overlay are such.
+    /// Returns the receivers as two ranges of consecutive node IDs, or `None` if the group and overlay do not allow
+    /// that.
     #[must_use]
-    pub fn spans(&self) -> Option<[Range<u32>; 2]> {
-        let Range { start, end } = self.places;
+    pub fn id_ranges(&self) -> Option<[Range<u32>; 2]> {
+        let Range { start, end } = self.indices;
         let from = self.from.0;
         match self.to {
             Group::All => Some([start..end, end..end]),
@@ -88,67 +100,72 @@ impl Receivers {
         }
     }
 
-    /// How many of them are other processes than the sender.
+    /// Returns the number of receivers other than the sender.
     #[inline]
     #[must_use]
-    pub fn others(&self) -> u64 {
-        u64::from(self.places.end - self.places.start) - u64::from(self.own_place().is_some())
+    pub fn remote_count(&self) -> u64 {
+        u64::from(self.indices.end - self.indices.start) - u64::from(self.sender_index().is_some())
     }
 
-    /// Splits off the shortest beginning that holds `count` other processes.
+    /// Removes and returns the shortest prefix that contains `count` receivers other than the sender.
     ///
     /// # Panics
-    /// If there are fewer.
+    /// Panics if there are fewer than `count` such receivers.
     #[must_use]
-    pub fn split(&mut self, count: u64) -> Receivers {
-        assert!(count <= self.others(), "there are {} others", self.others());
-        let start = self.places.start;
-        let mut end = start + u32::try_from(count).expect("fewer than there are processes");
-        // The own copy does not count, so there is one more place if it stands among the first.
-        if count > 0 && self.own_place().is_some_and(|own| own < end) {
+    pub fn split_front(&mut self, count: u64) -> Receivers {
+        assert!(
+            count <= self.remote_count(),
+            "only {} remote receivers remain",
+            self.remote_count()
+        );
+        let start = self.indices.start;
+        let mut end =
+            start + u32::try_from(count).expect("the count is at most the number of nodes");
+        // The sender does not count, so a prefix that includes it needs one more index.
+        if count > 0 && self.sender_index().is_some_and(|own| own < end) {
             end += 1;
         }
-        self.places.start = end;
+        self.indices.start = end;
         Receivers {
-            places: start..end,
+            indices: start..end,
             ..self.clone()
         }
     }
 
-    /// The receiver at a place.
+    /// Returns the receiver at `index`.
     #[inline]
-    fn at(&self, place: u32) -> NodeId {
+    fn at(&self, index: u32) -> NodeId {
         match self.to {
             Group::One(to) => to,
-            Group::All => NodeId(place),
-            Group::Others => NodeId(place + u32::from(place >= self.from.0)),
-            Group::Neighbours => self.overlay.neighbour(self.from, place),
+            Group::All => NodeId(index),
+            Group::Others => NodeId(index + u32::from(index >= self.from.0)),
+            Group::Neighbours => self.overlay.neighbor(self.from, index),
             Group::NeighboursBut(_) => {
-                let skip = self.but.is_some_and(|but| place >= but);
-                self.overlay.neighbour(self.from, place + u32::from(skip))
+                let skip = self.excluded.is_some_and(|excluded| index >= excluded);
+                self.overlay.neighbor(self.from, index + u32::from(skip))
             }
         }
     }
 
-    /// Is the sender one of them, and at which place?
+    /// Returns the sender's index if it is among the remaining receivers.
     #[inline]
-    fn own_place(&self) -> Option<u32> {
+    fn sender_index(&self) -> Option<u32> {
         match self.to {
             Group::One(to) => (to == self.from).then_some(0),
             Group::All => Some(self.from.0),
             _ => None,
         }
-        .filter(|place| self.places.contains(place))
+        .filter(|index| self.indices.contains(index))
     }
 }
 
-/// Takes the receivers one by one: a layer can go on sending meanwhile.
+/// Yields the receivers without borrowing the overlay, so a layer can emit effects while it iterates.
 impl Iterator for Receivers {
     type Item = NodeId;
 
     fn next(&mut self) -> Option<NodeId> {
-        let place = self.places.next()?;
-        Some(self.at(place))
+        let index = self.indices.next()?;
+        Some(self.at(index))
     }
 }
 
@@ -156,61 +173,65 @@ impl Iterator for Receivers {
 mod tests {
     use super::*;
 
-    fn numbers(receivers: &Receivers) -> Vec<u32> {
+    fn ids(receivers: &Receivers) -> Vec<u32> {
         receivers.iter().map(|node| node.0).collect()
     }
 
     #[test]
-    fn are_those_of_the_group_each_at_its_place() {
+    fn receivers_and_indices_match_the_group() {
         let edge = |a, b| (NodeId(a), NodeId(b));
         let overlay = Overlay::from_edges(5, [edge(1, 0), edge(1, 3), edge(1, 4)]);
         let one = Group::One(NodeId(2));
-        let but = |node| Group::NeighboursBut(NodeId(node));
+        let excluded = |node| Group::NeighboursBut(NodeId(node));
         for (group, expected) in [
             (one, &[2][..]),
             (Group::All, &[0, 1, 2, 3, 4]),
             (Group::Others, &[0, 2, 3, 4]),
             (Group::Neighbours, &[0, 3, 4]),
-            (but(3), &[0, 4]),
-            (but(2), &[0, 3, 4]),
+            (excluded(3), &[0, 4]),
+            (excluded(2), &[0, 3, 4]),
         ] {
             let receivers = group.receivers(NodeId(1), &overlay);
-            assert_eq!(numbers(&receivers), expected, "{group:?}");
-            for (place, node) in (0..).zip(receivers) {
-                assert_eq!(group.place(NodeId(1), node, &overlay), place, "{group:?}");
+            assert_eq!(ids(&receivers), expected, "{group:?}");
+            for (index, node) in (0..).zip(receivers) {
+                assert_eq!(
+                    group.receiver_index(NodeId(1), node, &overlay),
+                    index,
+                    "{group:?}"
+                );
             }
         }
     }
 
     #[test]
-    fn spans_hold_the_same() {
+    fn id_ranges_match_the_iterator() {
         let (complete, line) = (Overlay::complete(6), Overlay::from_edges(6, []));
         for from in (0..6).map(NodeId) {
             for group in [Group::All, Group::Others, Group::Neighbours] {
                 for first in 0..3 {
                     let mut receivers = group.receivers(from, &complete);
-                    let front = receivers.split(first);
+                    let front = receivers.split_front(first);
                     for receivers in [front, receivers] {
-                        let spans = receivers.spans().expect("the overlay is complete");
-                        let nodes: Vec<u32> = spans.into_iter().flatten().collect();
-                        assert_eq!(nodes, numbers(&receivers), "{from} {group:?} {first}");
+                        let id_ranges = receivers.id_ranges().expect("the overlay is complete");
+                        let nodes: Vec<u32> = id_ranges.into_iter().flatten().collect();
+                        assert_eq!(nodes, ids(&receivers), "{from} {group:?} {first}");
                     }
                 }
             }
-            let neighbours = Group::Neighbours.receivers(from, &line);
+            let neighbors = Group::Neighbours.receivers(from, &line);
             let one = Group::One(NodeId(3)).receivers(from, &complete);
-            assert_eq!((neighbours.spans(), one.spans()), (None, None));
+            assert_eq!((neighbors.id_ranges(), one.id_ranges()), (None, None));
         }
     }
 
-    /// The sender's own copy neither counts nor stands at a beginning alone.
+    /// The sender does not count toward the prefix and never forms a prefix on its own.
     #[test]
-    fn split_between_two_copies() {
+    fn split_counts_only_remote_receivers() {
         let overlay = Overlay::complete(5);
-        let cut = |from: u32, to: Group, left: u64| {
+        let cut = |from: u32, to: Group, count: u64| {
             let mut rest = to.receivers(NodeId(from), &overlay);
-            let first = rest.split(left);
-            (numbers(&first), first.others(), numbers(&rest))
+            let first = rest.split_front(count);
+            (ids(&first), first.remote_count(), ids(&rest))
         };
         assert_eq!(cut(0, Group::All, 2), (vec![0, 1, 2], 2, vec![3, 4]));
         assert_eq!(cut(3, Group::All, 3), (vec![0, 1, 2], 3, vec![3, 4]));
@@ -219,9 +240,9 @@ mod tests {
         assert_eq!(cut(2, Group::Others, 2), (vec![0, 1], 2, vec![3, 4]));
         let own = Group::One(NodeId(2)).receivers(NodeId(2), &overlay);
         assert_eq!(
-            own.others(),
+            own.remote_count(),
             0,
-            "a message to oneself is not sent to others"
+            "a message to self has no remote receivers"
         );
     }
 }

@@ -1,19 +1,48 @@
-//! Two roles in one cluster: clients and servers, brokers and producers.
+//! Clusters with two roles, such as clients and servers.
 //!
-//! `Either<A, B>` runs the one or the other protocol in each process, over one network that carries the messages of
-//! both. What is asked of a process and what it says is an [`Either`] too.
+//! `Either<A, B>` is a protocol that runs either `A` or `B` on each node. Both roles share one network and one message
+//! type. Requests and indications are wrapped in an [`Either`] that identifies the role.
+//!
+//! # Examples
+//!
+//! ```
+//! use sim_core::kernel::prelude::*;
+//! use sim_core::kernel::test_harness::TestHarness;
+//!
+//! # #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+//! # struct Increment;
+//! # impl Protocol for Increment {
+//! #     type Offers = Net<u32>;
+//! #     type Needs = Net<u32>;
+//! #     type Timer = Never;
+//! #     type Disk = ();
+//! #     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+//! #         match event {
+//! #             Event::Request(Transmit { to, msg }) => fx.send(to, msg + 1),
+//! #             Event::Indication(arrival) => fx.indicate(arrival),
+//! #             _ => (),
+//! #         }
+//! #     }
+//! # }
+//! // This node runs the first role. `Increment` is a layer that adds one to every outgoing number.
+//! let node: Either<Increment, Increment> = Either::Left(Increment);
+//! let mut harness = TestHarness::new(node);
+//! let request = Transmit { to: Group::All, msg: 5 };
+//! assert_eq!(harness.boot().request(Either::Left(request.clone())).effects().len(), 1);
+//! assert!(harness.request(Either::Right(request)).effects().is_empty());
+//! ```
 
 use core::convert::identity;
 use core::marker::PhantomData;
 
-use super::disk::Pair;
+use super::disk::DiskPair;
 use super::either::Either;
-use super::invariant::{Invariant, Layer};
+use super::invariant::{Invariant, LayerRef};
 use super::port::Port;
 use super::protocol::{Effect, Effects, Event, Protocol};
 
-/// Two ports as one: that of a process that plays one of two roles, or of one in which two protocols live
-/// [beside](super::beside) each other.
+/// The union of two ports. A node offers it if it runs one of two roles, or two protocols [side by
+/// side](super::beside).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct EitherPort<A, B>(PhantomData<fn() -> (A, B)>);
 
@@ -30,27 +59,27 @@ where
     type Offers = EitherPort<A::Offers, B::Offers>;
     type Needs = A::Needs;
     type Timer = Either<A::Timer, B::Timer>;
-    type Disk = Pair<A::Disk, B::Disk>;
+    type Disk = DiskPair<A::Disk, B::Disk>;
 
-    /// An event that is meant for the other role is dropped and marked `roles.not_mine`.
+    /// Drops events addressed to the other role and records the mark `roles.not_mine`.
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
-        let taken = match self {
+        let handled = match self {
             Either::Left(left) => event
                 .filter_map(|disk| disk.upper, Either::left, Some, Either::left)
-                .map(|event| left.on(event, &mut fx.through(Self::of_left))),
+                .map(|event| left.on(event, &mut fx.map_effects(Self::wrap_left))),
             Either::Right(right) => event
                 .filter_map(|disk| disk.lower, Either::right, Some, Either::right)
-                .map(|event| right.on(event, &mut fx.through(Self::of_right))),
+                .map(|event| right.on(event, &mut fx.map_effects(Self::wrap_right))),
         };
-        if taken.is_none() {
+        if handled.is_none() {
             fx.mark("roles.not_mine");
         }
     }
 
     fn leave(&mut self, fx: &mut impl Effects<Self>) {
         match self {
-            Either::Left(left) => left.leave(&mut fx.through(Self::of_left)),
-            Either::Right(right) => right.leave(&mut fx.through(Self::of_right)),
+            Either::Left(left) => left.leave(&mut fx.map_effects(Self::wrap_left)),
+            Either::Right(right) => right.leave(&mut fx.map_effects(Self::wrap_right)),
         }
     }
 
@@ -58,10 +87,10 @@ where
         [A::invariants(), B::invariants()].concat()
     }
 
-    fn show<'a>(&'a self, disk: &'a Self::Disk, to: &mut dyn FnMut(Layer<'a>)) {
+    fn visit_layers<'a>(&'a self, disk: &'a Self::Disk, to: &mut dyn FnMut(LayerRef<'a>)) {
         match self {
-            Either::Left(left) => left.show(&disk.upper, to),
-            Either::Right(right) => right.show(&disk.lower, to),
+            Either::Left(left) => left.visit_layers(&disk.upper, to),
+            Either::Right(right) => right.visit_layers(&disk.lower, to),
         }
     }
 }
@@ -71,11 +100,11 @@ where
     A: Protocol,
     B: Protocol<Needs = A::Needs>,
 {
-    fn of_left(effect: Effect<A>) -> Effect<Self> {
+    fn wrap_left(effect: Effect<A>) -> Effect<Self> {
         effect.map(identity, Either::Left, Either::Left, Either::Left)
     }
 
-    fn of_right(effect: Effect<B>) -> Effect<Self> {
+    fn wrap_right(effect: Effect<B>) -> Effect<Self> {
         effect.map(identity, Either::Right, Either::Right, Either::Right)
     }
 }

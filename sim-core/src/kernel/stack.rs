@@ -1,24 +1,56 @@
-//! `Stack`: one layer over another, with the plumbing written once.
+//! Vertical composition: [`Stack`] runs one layer on top of another.
 //!
-//! Requests go down by a direct call. Indications rise through a queue, first in, first out, after the running handler
-//! has returned; so no handler is ever entered while it runs. All layers write into one list of effects: a `Persist` by
-//! any of them is a barrier for the whole process, and a crash may fall between the effects of two layers.
+//! A request to the lower layer is a direct call. Indications to the upper layer wait in a FIFO queue until the running
+//! handler returns, so a handler is never reentered.
+//!
+//! All layers write to the same effect list. A `Persist` from any layer is therefore a barrier for the whole node, and
+//! a crash can occur between the effects of two layers.
+//!
+//! # Examples
+//!
+//! ```
+//! use sim_core::kernel::prelude::*;
+//! use sim_core::kernel::test_harness::TestHarness;
+//!
+//! /// Adds one to every outgoing number.
+//! #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+//! struct Increment;
+//!
+//! impl Protocol for Increment {
+//!     type Offers = Net<u32>;
+//!     type Needs = Net<u32>;
+//!     type Timer = Never;
+//!     type Disk = ();
+//!
+//!     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+//!         match event {
+//!             Event::Request(Transmit { to, msg }) => fx.send(to, msg + 1),
+//!             Event::Indication(arrival) => fx.indicate(arrival),
+//!             _ => (),
+//!         }
+//!     }
+//! }
+//!
+//! let mut harness = TestHarness::new(Increment.over(Increment));
+//! let effects = harness.boot().request(Transmit { to: Group::All, msg: 5 }).effects();
+//! assert_eq!(effects, [Effect::Request(Transmit { to: Group::All, msg: 7 })]);
+//! ```
 
 use std::collections::VecDeque;
 
-use super::disk::{Boot, Pair};
+use super::disk::{Boot, DiskPair};
 use super::either::Either;
 use super::env::Env;
-use super::invariant::{Invariant, Layer};
+use super::invariant::{Invariant, LayerRef};
 use super::port::Ind;
 use super::protocol::{Effect, Effects, Emit, Event, Protocol};
 
-/// The layer `upper` over the layer `lower`; made by [`Protocol::over`].
+/// A protocol made of one layer on top of another. Created by [`Protocol::over`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Stack<U, L> {
-    /// The layer above.
+    /// The upper layer.
     pub upper: U,
-    /// The layer below.
+    /// The lower layer.
     pub lower: L,
 }
 
@@ -30,24 +62,27 @@ where
     type Offers = U::Offers;
     type Needs = L::Needs;
     type Timer = Either<U::Timer, L::Timer>;
-    type Disk = Pair<U::Disk, L::Disk>;
+    type Disk = DiskPair<U::Disk, L::Disk>;
 
-    #[inline(always)] // of a few layers hardly anything is left
+    #[inline(always)] // Inlining removes nearly all overhead of a small stack.
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
-        let mut rising = Rising::default();
+        let mut pending = IndicationQueue::default();
         match event {
-            Event::Request(request) => self.upper(Event::Request(request), &mut rising, fx),
-            Event::Indication(said) => self.lower(Event::Indication(said), &mut rising, fx),
-            Event::Timer(Either::Left(tag)) => self.upper(Event::Timer(tag), &mut rising, fx),
-            Event::Timer(Either::Right(tag)) => self.lower(Event::Timer(tag), &mut rising, fx),
+            Event::Request(request) => self.upper(Event::Request(request), &mut pending, fx),
+            Event::Indication(indication) => {
+                self.lower(Event::Indication(indication), &mut pending, fx)
+            }
+            Event::Timer(Either::Left(timer)) => self.upper(Event::Timer(timer), &mut pending, fx),
+            Event::Timer(Either::Right(timer)) => self.lower(Event::Timer(timer), &mut pending, fx),
             Event::Boot(Boot { disk, incarnation }) => {
-                // From the bottom up; what the lower layer says while it boots waits until the upper one has booted.
+                // Boot from the bottom up. Indications from the lower layer stay queued until the upper layer has
+                // booted.
                 self.lower(
                     Event::Boot(Boot {
                         disk: disk.lower,
                         incarnation,
                     }),
-                    &mut rising,
+                    &mut pending,
                     fx,
                 );
                 self.upper(
@@ -55,26 +90,27 @@ where
                         disk: disk.upper,
                         incarnation,
                     }),
-                    &mut rising,
+                    &mut pending,
                     fx,
                 );
             }
         }
-        while let Some(said) = rising.take_first() {
-            self.upper(Event::Indication(said), &mut rising, fx);
+        while let Some(indication) = pending.pop() {
+            self.upper(Event::Indication(indication), &mut pending, fx);
         }
     }
 
-    /// The upper layer first, for its last words go through the lower one. What the lower one still says nobody hears.
+    /// Calls the upper layer first, because its final messages pass through the lower layer. Discards any indications
+    /// from the lower layer.
     fn leave(&mut self, fx: &mut impl Effects<Self>) {
-        let mut rising = Rising::default();
+        let mut pending = IndicationQueue::default();
         self.upper.leave(&mut UpperFx {
             lower: &mut self.lower,
-            rising: &mut rising,
+            pending: &mut pending,
             fx,
         });
         self.lower.leave(&mut LowerFx {
-            rising: &mut rising,
+            pending: &mut pending,
             fx,
             upper: core::marker::PhantomData::<fn() -> U>,
         });
@@ -84,9 +120,9 @@ where
         [U::invariants(), L::invariants()].concat()
     }
 
-    fn show<'a>(&'a self, disk: &'a Self::Disk, to: &mut dyn FnMut(Layer<'a>)) {
-        self.upper.show(&disk.upper, to);
-        self.lower.show(&disk.lower, to);
+    fn visit_layers<'a>(&'a self, disk: &'a Self::Disk, to: &mut dyn FnMut(LayerRef<'a>)) {
+        self.upper.visit_layers(&disk.upper, to);
+        self.lower.visit_layers(&disk.lower, to);
     }
 }
 
@@ -99,14 +135,14 @@ where
     fn upper(
         &mut self,
         event: Event<U>,
-        rising: &mut Rising<Ind<L::Offers>>,
+        pending: &mut IndicationQueue<Ind<L::Offers>>,
         fx: &mut impl Effects<Self>,
     ) {
         self.upper.on(
             event,
             &mut UpperFx {
                 lower: &mut self.lower,
-                rising,
+                pending,
                 fx,
             },
         );
@@ -116,13 +152,13 @@ where
     fn lower(
         &mut self,
         event: Event<L>,
-        rising: &mut Rising<Ind<L::Offers>>,
+        pending: &mut IndicationQueue<Ind<L::Offers>>,
         fx: &mut impl Effects<Self>,
     ) {
         self.lower.on(
             event,
             &mut LowerFx {
-                rising,
+                pending,
                 fx,
                 upper: core::marker::PhantomData::<fn() -> U>,
             },
@@ -130,10 +166,10 @@ where
     }
 }
 
-/// What the upper layer writes to: its requests go to the lower layer at once, all else to the outside.
+/// The upper layer's effect sink. It calls the lower layer directly for requests and forwards all other effects.
 struct UpperFx<'a, L: Protocol, F> {
     lower: &'a mut L,
-    rising: &'a mut Rising<Ind<L::Offers>>,
+    pending: &'a mut IndicationQueue<Ind<L::Offers>>,
     fx: &'a mut F,
 }
 
@@ -148,18 +184,20 @@ where
         match effect {
             Effect::Request(request) => {
                 let mut fx = LowerFx {
-                    rising: self.rising,
+                    pending: self.pending,
                     fx: self.fx,
                     upper: core::marker::PhantomData::<fn() -> U>,
                 };
                 self.lower.on(Event::Request(request), &mut fx);
             }
-            Effect::Indicate(said) => self.fx.emit(Effect::Indicate(said)),
-            Effect::Arm(tag, span) => self.fx.emit(Effect::Arm(Either::Left(tag), span)),
-            Effect::Disarm(tag) => self.fx.emit(Effect::Disarm(Either::Left(tag))),
+            Effect::Indicate(indication) => self.fx.emit(Effect::Indicate(indication)),
+            Effect::Arm(timer, duration) => {
+                self.fx.emit(Effect::Arm(Either::Left(timer), duration))
+            }
+            Effect::Disarm(timer) => self.fx.emit(Effect::Disarm(Either::Left(timer))),
             Effect::Persist(write) => self.fx.emit(Effect::Persist(Either::Left(write))),
             Effect::Mark(name) => self.fx.emit(Effect::Mark(name)),
-            Effect::Level(name, value) => self.fx.emit(Effect::Level(name, value)),
+            Effect::Gauge(name, value) => self.fx.emit(Effect::Gauge(name, value)),
         }
     }
 
@@ -169,9 +207,9 @@ where
     }
 }
 
-/// What the lower layer writes to: what it says waits in `rising`, all else goes to the outside.
+/// The lower layer's effect sink. It queues indications for the upper layer and forwards all other effects.
 struct LowerFx<'a, U, S, F> {
-    rising: &'a mut Rising<S>,
+    pending: &'a mut IndicationQueue<S>,
     fx: &'a mut F,
     upper: core::marker::PhantomData<fn() -> U>,
 }
@@ -186,12 +224,14 @@ where
     fn emit(&mut self, effect: Effect<L>) {
         match effect {
             Effect::Request(request) => self.fx.emit(Effect::Request(request)),
-            Effect::Indicate(said) => self.rising.push(said),
-            Effect::Arm(tag, span) => self.fx.emit(Effect::Arm(Either::Right(tag), span)),
-            Effect::Disarm(tag) => self.fx.emit(Effect::Disarm(Either::Right(tag))),
+            Effect::Indicate(indication) => self.pending.push(indication),
+            Effect::Arm(timer, duration) => {
+                self.fx.emit(Effect::Arm(Either::Right(timer), duration))
+            }
+            Effect::Disarm(timer) => self.fx.emit(Effect::Disarm(Either::Right(timer))),
             Effect::Persist(write) => self.fx.emit(Effect::Persist(Either::Right(write))),
             Effect::Mark(name) => self.fx.emit(Effect::Mark(name)),
-            Effect::Level(name, value) => self.fx.emit(Effect::Level(name, value)),
+            Effect::Gauge(name, value) => self.fx.emit(Effect::Gauge(name, value)),
         }
     }
 
@@ -201,36 +241,38 @@ where
     }
 }
 
-/// Indications on their way up. One fits without touching the heap: that is nearly every event. There is one of these for each
-/// layer and event, so the others lie behind a pointer: it is quicker to make, and to look at, than an empty queue.
-struct Rising<S> {
+/// A FIFO queue of indications for the upper layer.
+///
+/// Nearly every event produces at most one indication, which is stored inline. A queue is created for each layer and
+/// event, so the overflow is boxed: a null pointer is cheaper to create and check than an empty `VecDeque`.
+struct IndicationQueue<S> {
     first: Option<S>,
-    #[expect(clippy::box_collection, reason = "none is a single word")]
+    #[expect(clippy::box_collection, reason = "boxing makes `None` a single word")]
     rest: Option<Box<VecDeque<S>>>,
 }
 
-impl<S> Default for Rising<S> {
+impl<S> Default for IndicationQueue<S> {
     #[inline]
     fn default() -> Self {
-        Rising {
+        IndicationQueue {
             first: None,
             rest: None,
         }
     }
 }
 
-impl<S> Rising<S> {
+impl<S> IndicationQueue<S> {
     #[inline]
-    fn push(&mut self, said: S) {
+    fn push(&mut self, indication: S) {
         if self.first.is_none() && self.rest.is_none() {
-            self.first = Some(said);
+            self.first = Some(indication);
         } else {
-            self.rest.get_or_insert_default().push_back(said);
+            self.rest.get_or_insert_default().push_back(indication);
         }
     }
 
     #[inline]
-    fn take_first(&mut self) -> Option<S> {
+    fn pop(&mut self) -> Option<S> {
         self.first
             .take()
             .or_else(|| self.rest.as_mut()?.pop_front())

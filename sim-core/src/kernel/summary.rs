@@ -1,56 +1,66 @@
-//! Short summaries: what traces and reports print of payloads and of lists of processes.
+//! Short text summaries of payloads, node lists and counts, for traces and reports.
+//!
+//! # Examples
+//!
+//! ```
+//! use sim_core::kernel::summary::summary;
+//!
+//! assert_eq!(summary("hello"), "hello");
+//! assert_eq!(summary(&"x".repeat(100)).chars().count(), 60);
+//! ```
 
 use core::fmt::{self, Display, Write};
 
 use super::id::NodeId;
-use super::text::is_harmless;
+use super::text::is_printable;
 
-/// Longest list of processes that is given one by one.
-const NAMED_MAX: usize = 6;
-/// Longest summary of a payload, in characters.
+/// The maximum number of nodes that a list names individually.
+const LISTED_NODES_MAX: usize = 6;
+/// The maximum length of a payload summary, in characters.
 const LENGTH_MAX: usize = 60;
 
-/// What `value` displays, cut at 60 characters and without control characters. A huge payload is not printed to be cut.
+/// Returns the `Display` output of `value`, truncated to 60 characters and with control characters replaced. Formatting
+/// stops at the limit, so large payloads are cheap to summarize.
 #[must_use]
 pub fn summary(value: &(impl Display + ?Sized)) -> String {
     let mut text = String::new();
-    summarise(&mut text, value);
+    summarize_into(&mut text, value);
     text
 }
 
-/// The same, into an empty text that may have room from an earlier use.
-pub fn summarise(text: &mut String, value: &(impl Display + ?Sized)) {
-    let mut cut = Shortened {
+/// Writes the [`summary`] of `value` into an empty string, reusing its allocation.
+pub fn summarize_into(text: &mut String, value: &(impl Display + ?Sized)) {
+    let mut writer = TruncatingWriter {
         text,
-        left: LENGTH_MAX,
-        more: false,
+        remaining: LENGTH_MAX,
+        truncated: false,
     };
-    // A value that cannot be displayed shows as far as it could.
-    let _ = write!(cut, "{value}");
-    if cut.more {
+    // If formatting fails, keep the partial output.
+    let _ = write!(writer, "{value}");
+    if writer.truncated {
         text.pop();
         text.push('…');
     }
 }
 
-/// A list of processes as a sentence names it: `node 1`, `nodes 2, 3, 4`, `nodes 2, 3, 4, 5, 6, 7 and 92 more`.
+/// Formats a list of nodes: `node 1`, `nodes 2, 3, 4` or `nodes 2, 3, 4, 5, 6, 7 and 92 more`.
 #[must_use]
-pub fn nodes(nodes: &[NodeId]) -> String {
+pub fn node_list(nodes: &[NodeId]) -> String {
     let named: Vec<String> = nodes
         .iter()
-        .take(NAMED_MAX)
+        .take(LISTED_NODES_MAX)
         .map(|node| node.0.to_string())
         .collect();
     let word = if nodes.len() == 1 { "node" } else { "nodes" };
-    match nodes.len().saturating_sub(NAMED_MAX) {
+    match nodes.len().saturating_sub(LISTED_NODES_MAX) {
         0 => format!("{word} {}", named.join(", ")),
         more => format!("{word} {} and {more} more", named.join(", ")),
     }
 }
 
-/// So many of a kind: `1 message`, `2 messages`, `3 deliveries`.
+/// Formats a count with a singular or plural noun: `1 message`, `2 messages`, `3 deliveries`.
 #[must_use]
-pub fn counted(count: u64, kind: &str) -> String {
+pub fn pluralize(count: u64, kind: &str) -> String {
     match (count, kind.strip_suffix('y')) {
         (1, _) => format!("1 {kind}"),
         (_, Some(stem)) => format!("{count} {stem}ies"),
@@ -58,27 +68,29 @@ pub fn counted(count: u64, kind: &str) -> String {
     }
 }
 
-/// Is a message of one of these kinds? Its kinds are the words of its summary outside quotes: `Msg{#3 Data{"hi"}}` is a
-/// `Msg` and a `Data`. No kinds are all kinds.
+/// Returns whether a message matches one of `kinds`. An empty list matches every message.
+///
+/// A message matches each unquoted word of its `Display` output. For example, `Msg{#3 Data{"hi"}}` matches both `Msg`
+/// and `Data`.
 #[must_use]
 pub fn is_of_kind(msg: &impl Display, kinds: &[String]) -> bool {
     if kinds.is_empty() {
         return true;
     }
-    let mut words = Words {
+    let mut matcher = KindMatcher {
         kinds,
         word: String::new(),
         quoted: false,
         escaped: false,
         found: false,
     };
-    // The error is how it stops the writer once it has found what it looks for.
-    let _ = write!(words, "{msg} ");
-    words.found
+    // The matcher returns an error to stop formatting at the first match.
+    let _ = write!(matcher, "{msg} ");
+    matcher.found
 }
 
-/// Reads a summary as it is written, a word at a time.
-struct Words<'a> {
+/// A writer that compares each unquoted word of its input with a list of kinds.
+struct KindMatcher<'a> {
     kinds: &'a [String],
     word: String,
     quoted: bool,
@@ -86,7 +98,7 @@ struct Words<'a> {
     found: bool,
 }
 
-impl Write for Words<'_> {
+impl Write for KindMatcher<'_> {
     fn write_str(&mut self, part: &str) -> fmt::Result {
         for c in part.chars() {
             if self.quoted {
@@ -108,32 +120,32 @@ impl Write for Words<'_> {
     }
 }
 
-/// Takes so many characters and then refuses more.
-struct Shortened<'a> {
+/// A writer that accepts a limited number of characters and then returns an error.
+struct TruncatingWriter<'a> {
     text: &'a mut String,
-    left: usize,
-    more: bool,
+    remaining: usize,
+    truncated: bool,
 }
 
-impl Write for Shortened<'_> {
+impl Write for TruncatingWriter<'_> {
     fn write_str(&mut self, part: &str) -> fmt::Result {
-        // Nearly all parts are plain and fit: a trace formats a summary for each of its events.
-        if part.len() <= self.left && part.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
+        // Fast path for printable ASCII that fits. Recording a trace formats a summary for every event.
+        if part.len() <= self.remaining && part.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
             self.text.push_str(part);
-            self.left -= part.len();
+            self.remaining -= part.len();
             return Ok(());
         }
         for c in part.chars() {
-            if self.left == 0 {
-                self.more = true;
+            if self.remaining == 0 {
+                self.truncated = true;
                 return Err(fmt::Error);
             }
-            self.text.push(if is_harmless(c) {
+            self.text.push(if is_printable(c) {
                 c
             } else {
                 char::REPLACEMENT_CHARACTER
             });
-            self.left -= 1;
+            self.remaining -= 1;
         }
         Ok(())
     }
@@ -145,7 +157,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_kind_is_a_word_outside_quotes() {
+    fn kind_matches_only_unquoted_words() {
         let is = |summary: &str, kind: &str| is_of_kind(&summary, &[kind.to_string()]);
         assert!(is("Data{1.0 \"hi\"}", "Data"));
         assert!(is("Frame{7 Data{1.0 \"hi\"}}", "Data"), "nested");
@@ -157,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn cuts_long_texts_and_defuses_control_characters() {
+    fn truncates_and_replaces_control_characters() {
         assert_eq!(summary("hello"), "hello");
         assert_eq!(summary(&"x".repeat(60)), "x".repeat(60));
         assert_eq!(summary(&"x".repeat(61)), format!("{}…", "x".repeat(59)));

@@ -1,27 +1,37 @@
-//! `Text`: a payload that scenario authors can write down.
+//! [`Text`], a string payload that can be written directly in a scenario file.
+//!
+//! # Examples
+//!
+//! ```
+//! use sim_core::kernel::text::Text;
+//!
+//! let greeting = Text::from("hello");
+//! assert_eq!(greeting.as_str(), "hello");
+//! assert_eq!(greeting.to_string(), r#""hello""#);
+//! ```
 
 use core::fmt;
 use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// A short immutable text. A clone shares the letters, so a multicast to a million processes holds them once.
+/// A short, immutable, reference-counted string. A multicast to a million nodes stores it only once.
 #[derive(Clone, Debug, Eq, PartialOrd, Ord, Hash)]
 #[expect(
     clippy::derived_hash_with_manual_eq,
-    reason = "`eq` only takes a shortcut"
+    reason = "the manual `eq` only adds a pointer comparison as a fast path"
 )]
 pub struct Text(Arc<str>);
 
 impl Text {
-    /// The letters.
+    /// Returns the contents as a string slice.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
-/// Invariants compare whole logs after each event, and most equal texts are clones of each other.
+/// Compares pointers first. Invariants compare whole logs after each event, and most equal values are clones.
 impl PartialEq for Text {
     #[inline]
     fn eq(&self, other: &Text) -> bool {
@@ -35,14 +45,16 @@ impl From<&str> for Text {
     }
 }
 
-/// Can this character be printed as it is? Control characters cannot, nor those that reorder or hide what is around them.
+/// Returns whether `c` is safe to print unescaped. Control characters, bidirectional overrides and invisible characters
+/// are not.
 #[must_use]
-pub fn is_harmless(c: char) -> bool {
+pub fn is_printable(c: char) -> bool {
     !c.is_control()
         && !matches!(c, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}')
 }
 
-/// In double quotes; control characters and quotes are escaped, so that a trace stays one line an event.
+/// Formats the string in double quotes. Quotes and control characters are escaped so that each trace event stays on one
+/// line.
 impl fmt::Display for Text {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("\"")?;
@@ -51,7 +63,7 @@ impl fmt::Display for Text {
                 '"' | '\\' => write!(f, "\\{c}")?,
                 '\n' => f.write_str("\\n")?,
                 c if c.is_control() => write!(f, "\\x{:02x}", u32::from(c))?,
-                c if !is_harmless(c) => write!(f, "{}", c.escape_unicode())?,
+                c if !is_printable(c) => write!(f, "{}", c.escape_unicode())?,
                 c => write!(f, "{c}")?,
             }
         }
@@ -85,9 +97,9 @@ impl<'de> Deserialize<'de> for Text {
 mod tests {
     use super::Text;
 
-    /// Whoever reads a trace sees what was said, in the order in which it was said.
+    /// A payload must not be able to hide or reorder the surrounding trace text.
     #[test]
-    fn nothing_in_a_text_changes_what_is_around_it() {
+    fn display_escapes_control_and_bidi_characters() {
         let text = Text::from("a\"\n\u{1b}[31m\u{202e}b\u{2066}").to_string();
         assert_eq!(text, r#""a\"\n\x1b[31m\u{202e}b\u{2066}""#);
     }

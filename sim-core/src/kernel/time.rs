@@ -1,7 +1,21 @@
-//! Time: integer nanoseconds, in three types that do not mix.
+//! Time types, all in integer nanoseconds.
 //!
-//! [`Span`] is a length of time. [`SimTime`] is the simulator's own clock, which no process can read.
-//! [`LocalTime`] is what a process reads: its wall clock or its monotonic clock.
+//! * [`SimDuration`] is a length of time.
+//! * [`SimTime`] is an instant on the simulator's global clock, which nodes cannot read.
+//! * [`LocalTime`] is a reading of a node's wall clock or monotonic clock.
+//!
+//! # Examples
+//!
+//! ```
+//! use sim_core::kernel::time::{SimTime, SimDuration};
+//!
+//! let timeout: SimDuration = "1.5s".parse().unwrap();
+//! assert_eq!(timeout, SimDuration::from_millis(1_500));
+//!
+//! let deadline = SimTime::ZERO.after(timeout);
+//! assert_eq!(deadline.since(SimTime::ZERO), timeout);
+//! assert_eq!(SimDuration::from_nanos(1_823_958_535).rounded().to_string(), "1.82s");
+//! ```
 
 use core::fmt;
 use core::str::FromStr;
@@ -9,68 +23,70 @@ use serde::de::{self, Deserialize, Deserializer, Visitor};
 use serde::ser::{Serialize, Serializer};
 use serde::{Deserialize as DeserializeDerive, Serialize as SerializeDerive};
 
-/// A length of time in nanoseconds, from 0 to some 584 years.
+/// A duration in nanoseconds, from 0 to about 584 years.
 ///
-/// Written and read with a unit: `"250us"`, `"1.5ms"`, `"2min"`. Units: `ns us ms s min h`.
+/// Durations are parsed and formatted with a unit, as in `"250us"`, `"1.5ms"` and `"2min"`. The units are `ns`, `us`,
+/// `ms`, `s`, `min` and `h`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Span(u64);
+pub struct SimDuration(u64);
 
-impl Span {
-    /// No time at all.
-    pub const ZERO: Span = Span(0);
-    /// The longest span.
-    pub const MAX: Span = Span(u64::MAX);
+impl SimDuration {
+    /// A duration of zero.
+    pub const ZERO: SimDuration = SimDuration(0);
+    /// The maximum duration.
+    pub const MAX: SimDuration = SimDuration(u64::MAX);
 
-    /// `ns` nanoseconds.
+    /// Creates a duration from nanoseconds.
     #[must_use]
-    pub const fn from_nanos(ns: u64) -> Span {
-        Span(ns)
+    pub const fn from_nanos(ns: u64) -> SimDuration {
+        SimDuration(ns)
     }
 
-    /// `us` microseconds; saturates.
+    /// Creates a duration from microseconds, saturating on overflow.
     #[must_use]
-    pub const fn from_micros(us: u64) -> Span {
-        Span(us.saturating_mul(1_000))
+    pub const fn from_micros(us: u64) -> SimDuration {
+        SimDuration(us.saturating_mul(1_000))
     }
 
-    /// `ms` milliseconds; saturates.
+    /// Creates a duration from milliseconds, saturating on overflow.
     #[must_use]
-    pub const fn from_millis(ms: u64) -> Span {
-        Span(ms.saturating_mul(1_000_000))
+    pub const fn from_millis(ms: u64) -> SimDuration {
+        SimDuration(ms.saturating_mul(1_000_000))
     }
 
-    /// `s` seconds; saturates.
+    /// Creates a duration from seconds, saturating on overflow.
     #[must_use]
-    pub const fn from_secs(s: u64) -> Span {
-        Span(s.saturating_mul(1_000_000_000))
+    pub const fn from_secs(s: u64) -> SimDuration {
+        SimDuration(s.saturating_mul(1_000_000_000))
     }
 
-    /// The span in nanoseconds.
+    /// Returns the duration in nanoseconds.
     #[must_use]
     pub const fn as_nanos(self) -> u64 {
         self.0
     }
 
-    /// As people read it: as it is where that is short, else with three significant digits: `50ms`, `4.63ms`.
+    /// Formats the duration for messages: exactly if that takes at most four digits (`50ms`), and otherwise rounded to
+    /// three significant digits (`4.63ms`).
     #[must_use]
     pub fn rounded(self) -> impl fmt::Display {
         Rounded(self)
     }
 
-    /// The sum; saturates at [`Span::MAX`].
+    /// Adds two durations, saturating at [`SimDuration::MAX`].
     #[must_use]
-    pub const fn saturating_add(self, other: Span) -> Span {
-        Span(self.0.saturating_add(other.0))
+    pub const fn saturating_add(self, other: SimDuration) -> SimDuration {
+        SimDuration(self.0.saturating_add(other.0))
     }
 
-    /// The span `times` over; saturates at [`Span::MAX`].
+    /// Multiplies the duration by `factor`, saturating at [`SimDuration::MAX`].
     #[must_use]
-    pub const fn saturating_mul(self, times: u64) -> Span {
-        Span(self.0.saturating_mul(times))
+    pub const fn saturating_mul(self, factor: u64) -> SimDuration {
+        SimDuration(self.0.saturating_mul(factor))
     }
 }
 
-/// Units from long to short: name and nanoseconds.
+/// The unit names and their lengths in nanoseconds, largest first.
 const UNITS: [(&str, u64); 6] = [
     ("h", 3_600_000_000_000),
     ("min", 60_000_000_000),
@@ -80,13 +96,14 @@ const UNITS: [(&str, u64); 6] = [
     ("ns", 1),
 ];
 
-/// Prints the longest unit of which the span is a whole multiple: `5ms`, `1500us`, `90s`. Reads back to the same span.
-impl fmt::Display for Span {
+/// Formats the duration exactly, in the largest unit that divides it: `5ms`, `1500us`, `90s`. The output parses back to
+/// the same value.
+impl fmt::Display for SimDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.0 == 0 {
             return f.pad("0s");
         }
-        // Minutes and hours read worse than seconds below a minute's multiple: 90s, not 1.5min.
+        // Avoid fractions: print 90s rather than 1.5min.
         let (name, ns) = UNITS
             .into_iter()
             .find(|(_, ns)| self.0 % ns == 0)
@@ -95,71 +112,71 @@ impl fmt::Display for Span {
     }
 }
 
-/// See [`Span::rounded`].
-struct Rounded(Span);
+/// The formatter returned by [`SimDuration::rounded`].
+struct Rounded(SimDuration);
 
 impl fmt::Display for Rounded {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Rounded(Span(ns)) = *self;
+        let Rounded(SimDuration(ns)) = *self;
         let is_short = |(_, unit): &(&str, u64)| ns % unit == 0 && ns / unit < 10_000;
         if UNITS.iter().any(is_short) {
             return self.0.fmt(f);
         }
         let decimal = UNITS[2..].iter().find(|(_, unit)| ns >= *unit);
         let (name, unit) = *decimal.unwrap_or(&("ns", 1));
-        let mut places = match ns / unit {
+        let mut decimals = match ns / unit {
             0..10 => 2,
             10..100 => 1,
             _ => 0,
         };
-        let mut scale = 10_u128.pow(places);
+        let mut scale = 10_u128.pow(decimals);
         let unit = u128::from(unit);
         let mut digits = (u128::from(ns) * scale + unit / 2) / unit;
-        while places > 0 && digits % 10 == 0 {
-            (digits, scale, places) = (digits / 10, scale / 10, places - 1);
+        while decimals > 0 && digits % 10 == 0 {
+            (digits, scale, decimals) = (digits / 10, scale / 10, decimals - 1);
         }
         write!(f, "{}", digits / scale)?;
-        if places > 0 {
-            write!(f, ".{:0width$}", digits % scale, width = places as usize)?;
+        if decimals > 0 {
+            write!(f, ".{:0width$}", digits % scale, width = decimals as usize)?;
         }
         f.write_str(name)
     }
 }
 
-/// Why a text is not a time.
+/// An error from parsing a duration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SpanError {
-    /// A number stands alone: `5` of what?
-    NoUnit,
-    /// The text does not begin with a decimal number.
-    NoNumber,
-    /// What follows the number is not one of `ns us ms s min h`.
+pub enum ParseDurationError {
+    /// The number has no unit, as in `5`.
+    MissingUnit,
+    /// The string does not start with a decimal number.
+    MissingNumber,
+    /// The unit is not one of `ns`, `us`, `ms`, `s`, `min` and `h`.
     UnknownUnit,
-    /// It has digits below a nanosecond.
+    /// The value is not a whole number of nanoseconds.
     BelowNanosecond,
-    /// It is longer than some 584 years.
+    /// The value exceeds about 584 years.
     TooLong,
 }
 
-impl fmt::Display for SpanError {
+impl fmt::Display for ParseDurationError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            SpanError::NoUnit => "a time needs a unit",
-            SpanError::NoNumber => "a time begins with a number",
-            SpanError::UnknownUnit => "this is not a unit of time",
-            SpanError::BelowNanosecond => "a time has no digits below a nanosecond",
-            SpanError::TooLong => "this time is too long (the longest is some 584 years)",
+            ParseDurationError::MissingUnit => "duration is missing a unit",
+            ParseDurationError::MissingNumber => "duration must start with a number",
+            ParseDurationError::UnknownUnit => "unknown time unit",
+            ParseDurationError::BelowNanosecond => "duration must be a whole number of nanoseconds",
+            ParseDurationError::TooLong => "duration is too long (the maximum is about 584 years)",
         })
     }
 }
 
-impl core::error::Error for SpanError {}
+impl core::error::Error for ParseDurationError {}
 
-impl FromStr for Span {
-    type Err = SpanError;
+impl FromStr for SimDuration {
+    type Err = ParseDurationError;
 
-    /// Reads a decimal number and a unit, exactly: `"1.5ms"` is 1,500,000 ns and `"0.1ns"` is an error.
-    fn from_str(text: &str) -> Result<Span, SpanError> {
+    /// Parses a decimal number and a unit without rounding: `"1.5ms"` is 1,500,000 ns, and `"0.1ns"` is an error.
+    fn from_str(text: &str) -> Result<SimDuration, ParseDurationError> {
         let text = text.trim();
         let end = text
             .find(|c: char| !(c.is_ascii_digit() || c == '.' || c == '_'))
@@ -167,45 +184,45 @@ impl FromStr for Span {
         let (number, unit) = (&text[..end], text[end..].trim_start());
         let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
         if !whole.starts_with(|c: char| c.is_ascii_digit()) || fraction.contains('.') {
-            return Err(SpanError::NoNumber);
+            return Err(ParseDurationError::MissingNumber);
         }
         if unit.is_empty() {
-            return Err(SpanError::NoUnit);
+            return Err(ParseDurationError::MissingUnit);
         }
         let unit = if unit == "µs" { "us" } else { unit };
         let (_, scale) = UNITS
             .into_iter()
             .find(|(name, _)| *name == unit)
-            .ok_or(SpanError::UnknownUnit)?;
+            .ok_or(ParseDurationError::UnknownUnit)?;
         let mut ns: u128 = 0;
         for digit in whole.bytes().filter(u8::is_ascii_digit) {
             ns = ns * 10 + u128::from(digit - b'0') * u128::from(scale);
             if ns > u128::from(u64::MAX) {
-                return Err(SpanError::TooLong);
+                return Err(ParseDurationError::TooLong);
             }
         }
-        let mut place = u128::from(scale);
-        let mut rest: u128 = 0; // numerator of what is left below one unit of `place`
-        let mut below = 1u128;
+        let mut scaled = u128::from(scale);
+        let mut numerator: u128 = 0; // The fractional part is `numerator / denominator`.
+        let mut denominator = 1u128;
         for digit in fraction.bytes().filter(u8::is_ascii_digit) {
-            rest = rest * 10 + u128::from(digit - b'0');
-            below *= 10;
-            if below > 1_000_000_000_000_000_000 {
-                return Err(SpanError::BelowNanosecond);
+            numerator = numerator * 10 + u128::from(digit - b'0');
+            denominator *= 10;
+            if denominator > 1_000_000_000_000_000_000 {
+                return Err(ParseDurationError::BelowNanosecond);
             }
         }
-        place *= rest;
-        if place % below != 0 {
-            return Err(SpanError::BelowNanosecond);
+        scaled *= numerator;
+        if scaled % denominator != 0 {
+            return Err(ParseDurationError::BelowNanosecond);
         }
-        u64::try_from(ns + place / below)
-            .map(Span)
-            .map_err(|_| SpanError::TooLong)
+        u64::try_from(ns + scaled / denominator)
+            .map(SimDuration)
+            .map_err(|_| ParseDurationError::TooLong)
     }
 }
 
-/// Text with a unit where people read it, nanoseconds elsewhere.
-impl Serialize for Span {
+/// Serializes as a string with a unit in human-readable formats, and as nanoseconds otherwise.
+impl Serialize for SimDuration {
     fn serialize<S: Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {
         if s.is_human_readable() {
             s.collect_str(self)
@@ -215,29 +232,29 @@ impl Serialize for Span {
     }
 }
 
-impl<'de> Deserialize<'de> for Span {
-    fn deserialize<D: Deserializer<'de>>(d: D) -> Result<Span, D::Error> {
-        struct Text;
-        impl Visitor<'_> for Text {
-            type Value = Span;
+impl<'de> Deserialize<'de> for SimDuration {
+    fn deserialize<D: Deserializer<'de>>(d: D) -> Result<SimDuration, D::Error> {
+        struct DurationVisitor;
+        impl Visitor<'_> for DurationVisitor {
+            type Value = SimDuration;
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a time with a unit, such as \"5ms\"")
+                f.write_str("a duration with a unit, such as \"5ms\"")
             }
-            fn visit_str<E: de::Error>(self, text: &str) -> Result<Span, E> {
+            fn visit_str<E: de::Error>(self, text: &str) -> Result<SimDuration, E> {
                 text.parse().map_err(E::custom)
             }
         }
         if d.is_human_readable() {
-            d.deserialize_str(Text)
+            d.deserialize_str(DurationVisitor)
         } else {
-            u64::deserialize(d).map(Span)
+            u64::deserialize(d).map(SimDuration)
         }
     }
 }
 
-/// A point on the simulator's clock, in virtual nanoseconds since the start of the run.
+/// An instant on the simulator's global clock, in virtual nanoseconds since the start of the run.
 ///
-/// Only drivers, faults and properties see it; a process reads [`LocalTime`].
+/// Only drivers, faults and checkers use this clock. Nodes read [`LocalTime`].
 #[derive(
     Clone,
     Copy,
@@ -257,48 +274,54 @@ impl SimTime {
     /// The start of the run.
     pub const ZERO: SimTime = SimTime(0);
 
-    /// The point `ns` virtual nanoseconds after the start.
+    /// Returns the instant `ns` virtual nanoseconds after the start of the run.
     #[must_use]
     pub const fn from_nanos(ns: u64) -> SimTime {
         SimTime(ns)
     }
 
-    /// Virtual nanoseconds since the start.
+    /// Returns the virtual nanoseconds since the start of the run.
     #[must_use]
     pub const fn as_nanos(self) -> u64 {
         self.0
     }
 
-    /// The point `span` later; saturates at the end of time.
+    /// Returns the instant `duration` later, saturating on overflow.
     #[must_use]
-    pub const fn after(self, span: Span) -> SimTime {
-        SimTime(self.0.saturating_add(span.0))
+    pub const fn after(self, duration: SimDuration) -> SimTime {
+        SimTime(self.0.saturating_add(duration.0))
     }
 
-    /// How long after `earlier` this is; zero if it is not.
+    /// Returns the time elapsed since `earlier`, or zero if `earlier` is later.
     #[must_use]
-    pub const fn since(self, earlier: SimTime) -> Span {
-        Span(self.0.saturating_sub(earlier.0))
+    pub const fn since(self, earlier: SimTime) -> SimDuration {
+        SimDuration(self.0.saturating_sub(earlier.0))
+    }
+
+    /// Formats the time since the start of the run for messages, with a unit. See [`SimDuration::rounded`].
+    #[must_use]
+    pub fn rounded(self) -> impl fmt::Display {
+        Rounded(SimDuration(self.0))
     }
 }
 
-/// Milliseconds with three decimals, rounded down: the column of a trace.
+/// Formats the time as in a trace: milliseconds, truncated to three decimals, without a unit.
 impl fmt::Display for SimTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{:03}", self.0 / 1_000_000, self.0 / 1_000 % 1_000)
     }
 }
 
-/// When something happened, and its number in the trace.
+/// The position of an event in a run: its virtual time and its event number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Moment {
-    /// Virtual time.
+    /// The virtual time of the event.
     pub at: SimTime,
-    /// Number of the event in the trace, from 1.
+    /// The number of the event in the trace, starting at 1.
     pub event: u64,
 }
 
-/// What a clock of one process shows, in nanoseconds. May be negative: a wall clock can be set back.
+/// A reading of a node's clock, in nanoseconds. It can be negative, because a wall clock can be set back.
 #[derive(
     Clone,
     Copy,
@@ -315,31 +338,31 @@ pub struct Moment {
 pub struct LocalTime(i64);
 
 impl LocalTime {
-    /// The reading `ns`.
+    /// Creates a clock reading from nanoseconds.
     #[must_use]
     pub const fn from_nanos(ns: i64) -> LocalTime {
         LocalTime(ns)
     }
 
-    /// The reading in nanoseconds.
+    /// Returns the reading in nanoseconds.
     #[must_use]
     pub const fn as_nanos(self) -> i64 {
         self.0
     }
 
-    /// The reading `span` later; saturates.
+    /// Returns the reading `duration` later, saturating on overflow.
     #[must_use]
-    pub const fn after(self, span: Span) -> LocalTime {
-        LocalTime(self.0.saturating_add_unsigned(span.0))
+    pub const fn after(self, duration: SimDuration) -> LocalTime {
+        LocalTime(self.0.saturating_add_unsigned(duration.0))
     }
 
-    /// How long after `earlier` this is; zero if it is not.
+    /// Returns the time elapsed since `earlier`, or zero if `earlier` is later.
     #[must_use]
-    pub const fn since(self, earlier: LocalTime) -> Span {
+    pub const fn since(self, earlier: LocalTime) -> SimDuration {
         if self.0 <= earlier.0 {
-            Span(0)
+            SimDuration(0)
         } else {
-            Span(self.0.abs_diff(earlier.0))
+            SimDuration(self.0.abs_diff(earlier.0))
         }
     }
 }
@@ -349,7 +372,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn people_read_short_times() {
+    fn rounded_keeps_three_significant_digits() {
         for (ns, text) in [
             (0, "0s"),
             (50_000_000, "50ms"),
@@ -361,12 +384,12 @@ mod tests {
             (104_729_000, "105ms"),
             (90_061_000_000_001, "90061s"),
         ] {
-            assert_eq!(Span(ns).rounded().to_string(), text);
+            assert_eq!(SimDuration(ns).rounded().to_string(), text);
         }
     }
 
     #[test]
-    fn reads_and_prints_times_exactly() {
+    fn parse_and_display_round_trip() {
         for (text, ns) in [
             ("5ms", 5_000_000),
             ("1.5us", 1_500),
@@ -374,7 +397,7 @@ mod tests {
             ("2min", 120_000_000_000),
             ("1_000 ns", 1_000),
         ] {
-            assert_eq!(text.parse(), Ok(Span(ns)), "{text}");
+            assert_eq!(text.parse(), Ok(SimDuration(ns)), "{text}");
         }
         for ns in [
             0,
@@ -386,26 +409,32 @@ mod tests {
             90_000_000_000,
             u64::MAX,
         ] {
-            assert_eq!(Span(ns).to_string().parse(), Ok(Span(ns)), "{ns}");
+            assert_eq!(
+                SimDuration(ns).to_string().parse(),
+                Ok(SimDuration(ns)),
+                "{ns}"
+            );
         }
-        assert_eq!(Span(90_000_000_000).to_string(), "90s");
+        assert_eq!(SimDuration(90_000_000_000).to_string(), "90s");
     }
 
     #[test]
-    fn refuses_what_is_not_a_time() {
-        use SpanError::{BelowNanosecond, NoNumber, NoUnit, TooLong, UnknownUnit};
+    fn rejects_invalid_durations() {
+        use ParseDurationError::{
+            BelowNanosecond, MissingNumber, MissingUnit, TooLong, UnknownUnit,
+        };
         for (text, error) in [
-            ("5", NoUnit),
-            ("", NoNumber),
-            ("ms", NoNumber),
-            ("-5ms", NoNumber),
-            ("1.2.3s", NoNumber),
+            ("5", MissingUnit),
+            ("", MissingNumber),
+            ("ms", MissingNumber),
+            ("-5ms", MissingNumber),
+            ("1.2.3s", MissingNumber),
             ("5 parsecs", UnknownUnit),
             ("0.1ns", BelowNanosecond),
             ("99999999999999999999s", TooLong),
             ("6000000h", TooLong),
         ] {
-            assert_eq!(text.parse::<Span>(), Err(error), "{text}");
+            assert_eq!(text.parse::<SimDuration>(), Err(error), "{text}");
         }
     }
 }

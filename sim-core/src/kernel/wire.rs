@@ -1,40 +1,53 @@
-//! The bytes of a value: what a real network carries, what a checksum or a MAC is taken over, and what a fault flips.
+//! The wire encoding of values. These bytes are sent over real networks, covered by checksums and MACs, and altered by
+//! corruption faults.
 //!
-//! The format is postcard's, version 1 of its wire format: variable-length integers, texts and lists as their length and
-//! their items, enums as the number of the variant, no names.
+//! The encoding is version 1 of the postcard wire format. Integers have variable length, strings and lists have a
+//! length prefix, and enums start with their variant index. Names are not encoded.
+//!
+//! # Examples
+//!
+//! ```
+//! use sim_core::kernel::wire::{decode, encode};
+//!
+//! let bytes = encode(&300_u32);
+//! assert_eq!(bytes, [0xac, 0x02]);
+//! assert_eq!(decode::<u32>(&bytes), Some(300));
+//! ```
 
 use postcard::ser_flavors::Flavor;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// The bytes of `value`.
+/// Encodes `value`.
 ///
 /// # Panics
-/// If the value's own `Serialize` reports an error.
+/// Panics if the value's `Serialize` implementation fails.
 #[must_use]
 pub fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
-    postcard::to_allocvec(value).expect("a payload can be encoded")
+    postcard::to_allocvec(value).expect("payload serialization should not fail")
 }
 
-/// The bytes of `value`, in place of what is in `room`: its memory is used again.
+/// Encodes `value` into `buffer`, replacing its contents and reusing its allocation.
 ///
 /// # Panics
-/// As [`encode`].
-pub fn encode_into<T: Serialize + ?Sized>(value: &T, room: &mut Vec<u8>) {
-    room.clear();
-    *room = postcard::to_extend(value, core::mem::take(room)).expect("a payload can be encoded");
+/// Panics if the value's `Serialize` implementation fails.
+pub fn encode_into<T: Serialize + ?Sized>(value: &T, buffer: &mut Vec<u8>) {
+    buffer.clear();
+    *buffer = postcard::to_extend(value, core::mem::take(buffer))
+        .expect("payload serialization should not fail");
 }
 
-/// How many bytes [`encode`] gives.
+/// Returns the encoded size of `value` in bytes.
 ///
 /// # Panics
-/// If the value's own `Serialize` reports an error.
+/// Panics if the value's `Serialize` implementation fails.
 #[must_use]
 pub fn size<T: Serialize + ?Sized>(value: &T) -> usize {
-    postcard::serialize_with_flavor(value, Count(0)).expect("a payload can be encoded")
+    postcard::serialize_with_flavor(value, ByteCounter(0))
+        .expect("payload serialization should not fail")
 }
 
-/// The value that all of `bytes` stand for; `None` if they are the bytes of no value of this type.
+/// Decodes a value. Returns `None` if the encoding is invalid or has trailing bytes.
 #[must_use]
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     match postcard::take_from_bytes(bytes) {
@@ -43,9 +56,9 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     }
 }
 
-struct Count(usize);
+struct ByteCounter(usize);
 
-impl Flavor for Count {
+impl Flavor for ByteCounter {
     type Output = usize;
 
     fn try_push(&mut self, _: u8) -> postcard::Result<()> {
@@ -68,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bytes_stand_for_one_value_and_have_no_rest() {
+    fn round_trips_and_rejects_wrong_length() {
         let value = (300_u32, "hello".to_owned(), Some(true));
         let bytes = encode(&value);
         assert_eq!(bytes, [&[0xac, 0x02, 5], &b"hello"[..], &[1, 1]].concat());
@@ -77,8 +90,8 @@ mod tests {
         assert_eq!(
             decode::<(u32, String, Option<bool>)>(&bytes[..4]),
             None,
-            "too short"
+            "truncated input"
         );
-        assert_eq!(decode::<u32>(&bytes), None, "too long");
+        assert_eq!(decode::<u32>(&bytes), None, "trailing bytes");
     }
 }

@@ -1,33 +1,33 @@
-//! What the engine is doing at the moment, for a profiler that looks at it from another thread.
+//! The engine's current activity, published for a sampling profiler on another thread.
 //!
-//! The engine only says it; it never asks what time it is. One store to memory costs next to nothing, so it always does.
+//! The engine never reads the system clock. Publishing the activity costs a single store, so it is always enabled.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 
-/// What a simulation can be doing.
+/// A category of work that the profiler attributes time to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Activity {
-    /// It is not running.
-    Nothing = 0,
-    /// Finding out what is next, or writing down what will be.
+    /// The simulation is not running.
+    Idle = 0,
+    /// Pushing to or popping from the event queue.
     Queue = 1,
-    /// Running the handlers of the protocol.
+    /// Running protocol handlers.
     Protocol = 2,
-    /// Deciding what becomes of a message.
+    /// Applying the network model to a message.
     Network = 3,
-    /// Judging properties.
+    /// Checking properties.
     Properties = 4,
-    /// Recording.
+    /// Recording the trace.
     Trace = 5,
-    /// Everything else: numbers, counters and the fingerprint, timers, faults.
+    /// Everything else: event numbering, counters, the fingerprint, timers and faults.
     Engine = 6,
 }
 
 impl Activity {
-    /// All of them, each at the place of its number.
+    /// All activities, indexed by discriminant.
     pub const ALL: [Activity; 7] = [
-        Activity::Nothing,
+        Activity::Idle,
         Activity::Queue,
         Activity::Protocol,
         Activity::Network,
@@ -37,22 +37,22 @@ impl Activity {
     ];
 }
 
-/// Shows what a simulation is doing. A clone shows the same one.
+/// A shared cell that holds the current activity of a simulation. Clones refer to the same cell.
 #[derive(Clone, Debug, Default)]
 pub struct CurrentActivity(Arc<AtomicU8>);
 
 impl CurrentActivity {
-    /// What the simulation is doing now, or was a moment ago.
+    /// Returns the current activity. The value may be slightly stale.
     #[must_use]
     pub fn read(&self) -> Activity {
         let number = self.0.load(Ordering::Relaxed);
         let known = Activity::ALL.get(usize::from(number));
-        known.copied().unwrap_or(Activity::Nothing)
+        known.copied().unwrap_or(Activity::Idle)
     }
 
     #[inline]
-    pub(super) fn set(&self, doing: Activity) {
-        self.0.store(doing as u8, Ordering::Relaxed);
+    pub(super) fn set(&self, activity: Activity) {
+        self.0.store(activity as u8, Ordering::Relaxed);
     }
 }
 
@@ -61,13 +61,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shows_what_was_set_last() {
+    fn clone_reads_latest_activity() {
         let activity = CurrentActivity::default();
-        let seen = activity.clone();
-        assert_eq!(seen.read(), Activity::Nothing);
+        let reader = activity.clone();
+        assert_eq!(reader.read(), Activity::Idle);
         for doing in Activity::ALL {
             activity.set(doing);
-            assert_eq!(seen.read(), doing);
+            assert_eq!(reader.read(), doing);
         }
     }
 }

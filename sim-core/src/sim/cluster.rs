@@ -1,111 +1,116 @@
-//! The narrow trait between the engine and the processes of a run.
+//! The type-erased interface between the engine and the nodes.
 //!
-//! The engine has no type parameters, so it is compiled once for all protocols. Whatever has a type of the protocol (programs,
-//! disks, messages, names of timers, requests, indications, properties of the port) lives behind [`Cluster`]. The engine names
-//! such a value by its row in a table there, and knows its digest and its size. Calls go one way, from the engine to the cluster,
-//! and one call an event runs a handler: [`Cluster::handle`].
+//! The engine is not generic over the protocol, so it is compiled only once. All protocol-specific values (programs,
+//! disks, messages, timer names, requests, indications and checkers) are stored behind the [`Cluster`] trait. The
+//! engine refers to a value by its slot in a slab and knows only its digest and size. Calls go only from the engine to
+//! the cluster, and each event needs a single call to run its handler: [`Cluster::handle`].
 
 use std::fmt::Display;
 
 use serde::Serialize;
 
-use crate::kernel::canonical::{Digest, Fold, digest};
+use crate::kernel::canonical::{Digest, StableHasher, digest};
 use crate::kernel::env::Env;
 use crate::kernel::id::NodeId;
 use crate::kernel::port::Group;
-use crate::kernel::property::{End, Measure, Moment};
-use crate::kernel::time::{SimTime, Span};
+use crate::kernel::property::{Measurement, Moment, RunEnd};
+use crate::kernel::time::{SimDuration, SimTime};
 use crate::kernel::wire;
 
-use super::live::Life;
-use super::outcome::Verdict;
-use super::schedule::Due;
+use super::outcome::PropertyVerdict;
+use super::real_time::BootState;
+use super::schedule::ScheduledEvent;
 
-/// A value with a type of the protocol, by its row in the table of its kind. Whoever drops the last name of a row frees it.
+/// A reference to a protocol-specific value, given as a slot in the slab for its kind. The holder of the last reference
+/// must free the slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Value {
-    /// What travels over the network.
+pub enum ValueRef {
+    /// A network message.
     Message(u32),
-    /// The name of a timer.
+    /// A timer name.
     Timer(u32),
-    /// What the workload asks.
+    /// A request from the workload.
     Request(u32),
-    /// What a process says through its uppermost port.
+    /// An indication on the node's top-level port.
     Indication(u32),
     /// A write to stable storage.
     Write(u32),
 }
 
-/// The event for which a handler runs, see [`Event`](crate::kernel::protocol::Event).
+/// A type-erased [`Event`](crate::kernel::protocol::Event).
 #[derive(Clone, Copy, Debug)]
-pub enum PlainEvent {
-    /// The process starts. The incarnation counts its earlier starts.
+pub enum ErasedEvent {
+    /// The node boots. `incarnation` is the number of previous boots.
     Boot { incarnation: u32 },
-    /// A message arrives. Its row is free after the last copy.
-    Message { from: NodeId, row: u32, last: bool },
-    /// A timer runs out. Its row is free afterwards.
+    /// A message arrives. Handling the last copy frees the slot.
+    Message { from: NodeId, slot: u32, last: bool },
+    /// A timer fires. Handling the event frees the slot.
     Timer(u32),
-    /// The workload asks for something. Its row is free afterwards.
+    /// The workload issues a request. Handling the event frees the slot.
     Request(u32),
-    /// The process leaves its group, see [`Protocol::leave`](crate::kernel::protocol::Protocol::leave).
+    /// The node leaves the group. See [`Protocol::leave`](crate::kernel::protocol::Protocol::leave).
     Leave,
 }
 
-/// An effect as plain data, see [`Effect`](crate::kernel::protocol::Effect): it can wait, be dropped, and be carried out.
+/// A type-erased [`Effect`](crate::kernel::protocol::Effect), which the engine can queue, discard or execute.
 #[derive(Clone, Copy, Debug)]
-pub enum PlainEffect {
+pub enum ErasedEffect {
     /// Sends a message.
     Send(Transmission),
-    /// Says something through the uppermost port.
-    Indicate { row: u32, hash: u64 },
+    /// Emits an indication on the top-level port.
+    Indicate { slot: u32, hash: u64 },
     /// Arms a timer.
-    Arm { row: u32, hash: u64, span: Span },
-    /// Stops a timer.
-    Disarm { row: u32, hash: u64 },
+    Arm {
+        slot: u32,
+        hash: u64,
+        duration: SimDuration,
+    },
+    /// Cancels a timer.
+    Disarm { slot: u32, hash: u64 },
     /// Writes to stable storage.
-    Persist { row: u32, hash: u64 },
-    /// Leaves a mark.
+    Persist { slot: u32, hash: u64 },
+    /// Emits a mark.
     Mark(&'static str),
-    /// Says how much there is of something.
-    Level(&'static str, u64),
+    /// Sets a gauge.
+    Gauge(&'static str, u64),
 }
 
-impl PlainEffect {
-    /// The value that it names, if it names one.
-    pub const fn value(self) -> Option<Value> {
+impl ErasedEffect {
+    /// Returns the value that the effect refers to, if any.
+    pub const fn value(self) -> Option<ValueRef> {
         match self {
-            PlainEffect::Send(sent) => Some(Value::Message(sent.body)),
-            PlainEffect::Indicate { row, .. } => Some(Value::Indication(row)),
-            PlainEffect::Arm { row, .. } | PlainEffect::Disarm { row, .. } => {
-                Some(Value::Timer(row))
+            ErasedEffect::Send(transmission) => Some(ValueRef::Message(transmission.body)),
+            ErasedEffect::Indicate { slot, .. } => Some(ValueRef::Indication(slot)),
+            ErasedEffect::Arm { slot, .. } | ErasedEffect::Disarm { slot, .. } => {
+                Some(ValueRef::Timer(slot))
             }
-            PlainEffect::Persist { row, .. } => Some(Value::Write(row)),
-            PlainEffect::Mark(_) | PlainEffect::Level(..) => None,
+            ErasedEffect::Persist { slot, .. } => Some(ValueRef::Write(slot)),
+            ErasedEffect::Mark(_) | ErasedEffect::Gauge(..) => None,
         }
     }
 }
 
-/// A message that a process sends to another or to a group.
+/// An outgoing unicast or multicast message.
 #[derive(Clone, Copy, Debug)]
 pub struct Transmission {
     pub to: Group,
-    /// The row of what it says.
+    /// Slot of the payload.
     pub body: u32,
-    /// Which of the sends of its process it is, in all its lives.
+    /// Sequence number among the sender's sends, across all its incarnations.
     pub ordinal: u32,
     pub digest: Digest,
 }
 
-/// What a handler is lent for one event: the world as its process may see it, and room for its effects.
+/// The environment that a handler sees during one event, and the buffer for its effects.
 #[derive(Clone, Debug)]
 pub struct HandlerContext {
     pub env: Env,
-    pub effects: Vec<PlainEffect>,
+    pub effects: Vec<ErasedEffect>,
 }
 
-/// What properties are shown, see [`Fact`](crate::kernel::property::Fact).
+/// A type-erased [`Observation`](crate::kernel::property::Observation).
 #[derive(Clone, Copy, Debug)]
-pub enum PlainFact {
+pub enum ErasedObservation {
     Requested(NodeId, u32),
     Indicated(NodeId, u32),
     Away(NodeId),
@@ -117,18 +122,18 @@ pub enum PlainFact {
     Healed,
 }
 
-/// What can be done with a value whose type is not known: print its summary, and encode it.
-pub trait Data: Display {
-    /// Its bytes, in place of what is in `room`.
-    fn encode_into(&self, room: &mut Vec<u8>);
+/// A value of unknown type that can be displayed and encoded.
+pub trait ErasedValue: Display {
+    /// Encodes the value into `buffer`, replacing its contents.
+    fn encode_into(&self, buffer: &mut Vec<u8>);
 
-    /// How many bytes that are.
+    /// Returns the encoded size in bytes.
     fn size(&self) -> usize;
 
-    /// Its hash, see [`digest`].
+    /// Returns the hash of the value. See [`digest`].
     fn hash(&self) -> u64;
 
-    /// Its bytes.
+    /// Encodes the value into a new vector.
     fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         self.encode_into(&mut bytes);
@@ -136,9 +141,9 @@ pub trait Data: Display {
     }
 }
 
-impl<T: Display + Serialize> Data for T {
-    fn encode_into(&self, room: &mut Vec<u8>) {
-        wire::encode_into(self, room);
+impl<T: Display + Serialize> ErasedValue for T {
+    fn encode_into(&self, buffer: &mut Vec<u8>) {
+        wire::encode_into(self, buffer);
     }
 
     fn size(&self) -> usize {
@@ -150,90 +155,92 @@ impl<T: Display + Serialize> Data for T {
     }
 }
 
-/// The processes of a run, as the engine sees them.
+/// The engine's interface to the nodes of a run.
 pub trait Cluster {
-    /// Runs the handler of a process for one event, and writes down its effects.
-    fn handle(&mut self, node: NodeId, input: PlainEvent, step: &mut HandlerContext);
+    /// Runs a node's handler for one event and buffers its effects in the context.
+    fn handle(&mut self, node: NodeId, input: ErasedEvent, context: &mut HandlerContext);
 
-    /// Reads what the handlers of these processes will need for what is due. The memory of a large cluster is slow, but
-    /// reads that do not depend on each other go on at the same time. The result means nothing.
-    fn prefetch(&self, next: &[(NodeId, Due)]) -> u32;
+    /// Loads the data that the given upcoming events need into the CPU cache. A large cluster causes many cache misses,
+    /// but the CPU can overlap independent loads. The return value only keeps the loads from being optimized away.
+    fn prefetch(&self, next: &[(NodeId, ScheduledEvent)]) -> u32;
 
-    /// A value, to be printed or encoded.
-    fn value(&self, value: Value) -> &dyn Data;
+    /// Returns a value for display or encoding.
+    fn value(&self, value: ValueRef) -> &dyn ErasedValue;
 
-    /// Drops a value and frees its row.
-    fn free(&mut self, value: Value);
+    /// Drops a value and frees its slot.
+    fn free(&mut self, value: ValueRef);
 
-    /// The last so many sends of a process have not happened: their ordinals are those of the next ones.
-    fn take_back_sends(&mut self, node: NodeId, count: u32);
+    /// Rolls back a node's send counter by `count`, so that the next sends reuse the ordinals of discarded ones.
+    fn roll_back_sends(&mut self, node: NodeId, count: u32);
 
-    /// A second message that says the same; its row.
-    fn copy_message(&mut self, row: u32) -> u32;
+    /// Clones a message and returns the slot of the clone.
+    fn clone_message(&mut self, slot: u32) -> u32;
 
-    /// The message that these bytes stand for; none if they stand for none.
-    fn read_message(&mut self, bytes: &[u8]) -> Option<u32>;
+    /// Decodes a message and returns its slot, or `None` if the bytes are malformed.
+    fn decode_message(&mut self, bytes: &[u8]) -> Option<u32>;
 
-    /// The request that these bytes stand for, and its hash.
-    fn read_request(&mut self, bytes: &[u8]) -> Option<(u32, u64)>;
+    /// Decodes a request and returns its slot and hash, or `None` if the bytes are malformed.
+    fn decode_request(&mut self, bytes: &[u8]) -> Option<(u32, u64)>;
 
-    /// What a job asks for that has asked `n` times before, and its hash.
-    fn request(&mut self, job: u32, n: u64) -> (u32, u64);
+    /// Creates request number `n` (counting from 0) of a job and returns its slot and hash.
+    fn create_request(&mut self, job: u32, n: u64) -> (u32, u64);
 
-    /// Do two rows hold the name of the same timer?
+    /// Returns whether two slots hold the same timer name.
     fn is_same_timer(&self, one: u32, other: u32) -> bool;
 
-    /// A process that recovers gets a new program.
+    /// Builds a new program for a node that restarts.
     fn rebuild(&mut self, node: NodeId);
 
-    /// New programs on empty disks, and nothing observed yet. What jobs ask for and what is judged stays. See [`Cluster::built`].
-    fn restart(&mut self, nodes: u32, memory: u64);
+    /// Resets to new programs, empty disks and fresh checkers. Keeps the jobs and the set of checkers. See
+    /// [`Cluster::built_count`].
+    fn reset(&mut self, nodes: u32, memory: u64);
 
-    /// How many processes there are: not all, if they take more memory than they may.
-    fn built(&self) -> usize;
+    /// Returns the number of nodes that were built. This is less than the cluster size if the memory limit was
+    /// exceeded.
+    fn built_count(&self) -> usize;
 
-    /// Accounted bytes of the state of a process: its program and its disk.
+    /// Returns the accounted size of a node's program and disk, in bytes.
     fn state_bytes(&self, node: NodeId) -> u64;
 
     /// Returns the accounted size of all checkers and metrics, in bytes.
     fn checker_bytes(&self) -> u64;
 
-    /// A write is on the disk of a process. Its row is free afterwards.
-    fn apply(&mut self, node: NodeId, write: u32);
+    /// Applies a write to a node's disk and frees the slot.
+    fn apply_write(&mut self, node: NodeId, write: u32);
 
-    /// The disk of a process is empty.
-    fn lose_disk(&mut self, node: NodeId);
+    /// Erases a node's disk.
+    fn wipe_disk(&mut self, node: NodeId);
 
-    /// Gives a process the disk that it had in an earlier life; false if its bytes cannot be read.
-    fn restore(&mut self, life: &Life) -> bool;
+    /// Restores a node's disk from an earlier incarnation. Returns `false` if the data cannot be decoded.
+    fn restore(&mut self, boot_state: &BootState) -> bool;
 
-    /// The bytes of the disk of a process.
+    /// Returns the encoded contents of a node's disk.
     fn disk(&self, node: NodeId) -> Vec<u8>;
 
-    /// Shows something to the properties.
-    fn observe(&mut self, moment: Moment, seen: PlainFact);
+    /// Passes an observation to the checkers.
+    fn observe(&mut self, moment: Moment, observation: ErasedObservation);
 
-    /// Remembers the state of a process, for invariants about what an event may change.
-    fn remember(&mut self, node: NodeId);
+    /// Saves a node's state before an event, for invariants over state transitions.
+    fn save_previous_state(&mut self, node: NodeId);
 
-    /// Shows the states of all processes to the invariants, after an event of this one.
-    fn inspect(&mut self, moment: Moment, node: NodeId, is_up: &dyn Fn(NodeId) -> bool);
+    /// Checks the invariants against the states of all nodes after an event at `node`.
+    fn check_invariants(&mut self, moment: Moment, node: NodeId, is_up: &dyn Fn(NodeId) -> bool);
 
-    /// The verdicts of the properties; [`End::within`] is filled in for each.
-    fn finish(&mut self, end: &End) -> Vec<Verdict>;
+    /// Returns the final verdicts. Each checker receives `end` with [`RunEnd::within`] set to its own time bound.
+    fn finish(&mut self, end: &RunEnd) -> Vec<PropertyVerdict>;
 
-    /// What has been measured so far, as if the run ended now.
-    fn measure(&self, end: &End) -> Vec<Measure>;
+    /// Returns the metrics as if the run ended now.
+    fn measure(&self, end: &RunEnd) -> Vec<Measurement>;
 
-    /// What [`Cluster::finish`] would give now; the properties go on.
-    fn verdicts(&self, end: &End) -> Vec<Verdict>;
+    /// Returns the verdicts that [`Cluster::finish`] would return now, without modifying the checkers.
+    fn verdicts(&self, end: &RunEnd) -> Vec<PropertyVerdict>;
 
-    /// The state of a process for people: its program, and its disk if it has one.
-    fn state_text(&self, node: NodeId) -> String;
+    /// Returns a human-readable dump of a node's program and, unless it is empty, its disk.
+    fn format_state(&self, node: NodeId) -> String;
 
-    /// Takes the state of a process into a hash: its program and its disk.
-    fn hash_process(&self, node: NodeId, hash: &mut Fold);
+    /// Hashes a node's program and disk.
+    fn hash_process(&self, node: NodeId, hash: &mut StableHasher);
 
-    /// How many rows are taken.
-    fn rows(&self) -> usize;
+    /// Returns the number of occupied slots.
+    fn occupied_slots(&self) -> usize;
 }

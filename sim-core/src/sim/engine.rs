@@ -1,124 +1,135 @@
-//! The engine: takes the next event and lets it happen.
+//! The engine state and event dispatch.
 //!
-//! It has no type parameters, so it is compiled once for all protocols. Its state belongs to parts, each with a file of its own:
-//! [`Schedule`] knows when what is due, [`Wire`] the network and the messages in flight, [`Processes`] who is up and what impairs
-//! whom, [`Timers`] what is armed, [`Workload`] when who is asked, [`Faults`] what goes wrong when, [`Journal`] what has happened
-//! so far. Behind all of them stands the [`Cluster`]: the processes with their types.
+//! The engine is not generic over the protocol, so it is compiled only once. Its state is divided into components:
 //!
-//! This file says what each event means. The loop is in `run.rs`, the rule of interpretation in `interpret.rs`, the way of a message out
-//! in `transmit.rs` and `fate.rs`, its way in in `arrive.rs`.
+//! * [`Scheduler`]: the virtual clock and the future event list.
+//! * [`NetworkState`]: the network model and the messages in flight.
+//! * [`Processes`]: the status and active faults of each node.
+//! * [`Timers`]: the armed timers.
+//! * [`Workload`]: the request arrival times.
+//! * [`Faults`]: the faults to inject and their triggers.
+//! * [`EventLog`]: event numbers, counters and the trace.
+//! * [`Cluster`]: the nodes' programs and all other protocol-specific values.
+//!
+//! The event loop is in `run.rs` and the effect interpreter in `interpret.rs`. The send path is in `net/send.rs` and
+//! `net/transit.rs`, and the receive path in `net/receive.rs`.
 
 use std::rc::Rc;
 
-use crate::kernel::env::{Choices, Env};
+use crate::kernel::env::{ChoiceSource, Env};
 use crate::kernel::id::NodeId;
 use crate::kernel::property::Moment;
-use crate::kernel::random::{Key, Purpose};
+use crate::kernel::random::{DrawKey, Purpose};
 use crate::kernel::time::SimTime;
-use crate::trace::{Record, Recorder, TextId, What};
+use crate::trace::{Recorder, TextId, TraceEvent, TraceEventKind};
 
 use super::activity::{Activity, CurrentActivity};
-use super::cluster::{Cluster, HandlerContext, PlainEvent, PlainFact, Value};
-use super::expiries::Expiries;
+use super::cluster::{Cluster, ErasedEvent, ErasedObservation, HandlerContext, ValueRef};
+use super::event_log::{EventKind, EventLog};
+use super::expiries::ScriptedExpiries;
 use super::faults::Faults;
-use super::faults::fault::newcomers;
-use super::interpret::Cause;
-use super::journal::{EventKind, Journal};
-use super::live::Live;
-use super::lull::Lull;
-use super::outcome::{Counters, Ended};
+use super::faults::fault::late_joiners;
+use super::idle::IdlePeriod;
+use super::interpret::EventCause;
+use super::net::NetworkState;
+use super::outcome::{Counters, StopReason};
 use super::processes::Processes;
-use super::processes::busy::Waiting;
-use super::processes::impairment::Impairments;
-use super::run::{FIRST_LOOK, Progress};
-use super::schedule::{Due, Schedule};
+use super::processes::busy::PendingInput;
+use super::processes::fault_state::NodeFlags;
+use super::real_time::RealTimeState;
+use super::run::{FIRST_MEMORY_CHECK, RunState};
+use super::schedule::{ScheduledEvent, Scheduler};
 use super::setup::{Limits, Setup};
 use super::timers::Timers;
-use super::wire::Wire;
-use super::workload::{Timetable, Workload};
+use super::workload::{JobSchedule, Workload};
 
-/// A run. `C` is the cluster: of a known type where a run is made, and `dyn Cluster` in all code that lets it go on.
+/// The state of one run. `C` is a concrete cluster type during construction, and `dyn Cluster` in the code that
+/// executes the run.
 pub struct Engine<'s, C: ?Sized> {
     pub(super) limits: Limits,
-    pub(super) schedule: Schedule,
-    pub(super) wire: Wire,
+    pub(super) scheduler: Scheduler,
+    pub(super) net: NetworkState,
     pub(super) processes: Processes,
     pub(super) timers: Timers,
-    /// The only moments at which timers run out, if they are written out.
-    pub(super) expiries: Option<Rc<Expiries>>,
+    /// The only times at which timers may fire, if expiries are scripted.
+    pub(super) expiries: Option<Rc<ScriptedExpiries>>,
     pub(super) workload: Workload,
     pub(super) faults: Faults,
-    pub(super) journal: Journal<'s>,
+    pub(super) event_log: EventLog<'s>,
     pub(super) step: HandlerContext,
-    pub(super) lull: Lull,
-    /// Somebody asked for an invariant of the states of processes.
-    pub(super) inspects: bool,
-    /// Accounted bytes of the states of processes and of the overlay, when they were last looked at; if it was too much, what all
-    /// of it would take.
-    pub(super) state: u64,
-    /// They are looked at again at this event.
-    pub(super) look_at: u64,
-    /// What there is to know of the world outside, in real time.
-    pub(super) live: Option<Live>,
+    pub(super) idle_period: IdlePeriod,
+    /// Whether any state invariant is being checked.
+    pub(super) checks_invariants: bool,
+    /// Accounted size in bytes of the node states and the overlay at the last measurement. If the memory limit was hit
+    /// during startup, this is an estimate for the whole cluster.
+    pub(super) state_bytes: u64,
+    /// Event number at which the state size is measured next.
+    pub(super) next_memory_check: u64,
+    /// State of real-time mode, or `None` in a simulation.
+    pub(super) real_time: Option<RealTimeState>,
     pub(super) activity: CurrentActivity,
-    pub(super) progress: Progress,
-    /// The last field, so that its type can be forgotten: `&mut Engine<Programs<P>>` becomes `&mut AnyEngine`.
+    pub(super) progress: RunState,
+    /// Must be the last field, so that `&mut Engine<TypedCluster<P>>` can be unsized to `&mut AnyEngine`.
     pub(super) cluster: C,
 }
 
-/// A run of any protocol: nearly all code of the engine is written for this type.
+/// An engine with the protocol type erased. Nearly all engine methods are defined on this type.
 pub type AnyEngine<'s> = Engine<'s, dyn Cluster + 's>;
 
 impl<'s, C> Engine<'s, C> {
-    pub(super) fn new(mut setup: Setup, live: Option<Live>, cluster: C) -> Self {
-        let (base, since) = live.as_ref().map_or((0, SimTime::ZERO), Live::begin);
-        setup.limits.events = setup.limits.events.saturating_add(base);
-        let choices = live.as_ref().map_or(setup.seed, Live::choices);
+    pub(super) fn new(mut setup: Setup, real_time: Option<RealTimeState>, cluster: C) -> Self {
+        let (base, since) = real_time
+            .as_ref()
+            .map_or((0, SimTime::ZERO), RealTimeState::origin);
+        setup.limits.max_events = setup.limits.max_events.saturating_add(base);
+        let choices = real_time
+            .as_ref()
+            .map_or(setup.seed, RealTimeState::choice_seed);
         let env = environment(&setup, choices);
-        let wire = Wire::new(&setup, live.is_some());
+        let net = NetworkState::new(&setup, real_time.is_some());
         Engine {
             limits: setup.limits,
-            schedule: Schedule::new(wire.network(), since),
+            scheduler: Scheduler::new(net.model(), since),
             processes: Processes::new(setup.nodes, setup.seed, setup.timers_first),
             timers: Timers::default(),
             expiries: setup.expiries.map(Rc::new),
             workload: Workload::new(setup.seed),
-            journal: Journal::new(base, setup.counted),
-            faults: Faults::new(setup.faults, setup.counted, wire.network().stabilises()),
-            wire,
+            event_log: EventLog::new(base, setup.counted_faults),
+            faults: Faults::new(setup.faults, setup.counted_faults, net.model().gst()),
+            net,
             step: HandlerContext {
                 env,
                 effects: Vec::new(),
             },
-            lull: Lull::default(),
-            inspects: false,
-            state: 0,
-            look_at: FIRST_LOOK,
-            live,
+            idle_period: IdlePeriod::default(),
+            checks_invariants: false,
+            state_bytes: 0,
+            next_memory_check: FIRST_MEMORY_CHECK,
+            real_time,
             activity: CurrentActivity::default(),
-            progress: Progress::Ready,
+            progress: RunState::Ready,
             cluster,
         }
     }
 
-    /// The same run in the same state, with the fork of its cluster. It goes on by itself, without a recorder.
+    /// Clones the engine around `cluster`, which must be a fork of `self.cluster`. The recorder is not cloned.
     pub(super) fn fork<'t>(&self, cluster: C) -> Engine<'t, C> {
         Engine {
             limits: self.limits,
-            schedule: self.schedule.clone(),
-            wire: self.wire.clone(),
+            scheduler: self.scheduler.clone(),
+            net: self.net.clone(),
             processes: self.processes.clone(),
             timers: self.timers.clone(),
             expiries: self.expiries.clone(),
             workload: self.workload.clone(),
             faults: self.faults.clone(),
-            journal: self.journal.fork(),
+            event_log: self.event_log.fork(),
             step: self.step.clone(),
-            lull: self.lull,
-            inspects: self.inspects,
-            state: self.state,
-            look_at: self.look_at,
-            live: self.live.clone(),
+            idle_period: self.idle_period,
+            checks_invariants: self.checks_invariants,
+            state_bytes: self.state_bytes,
+            next_memory_check: self.next_memory_check,
+            real_time: self.real_time.clone(),
             activity: CurrentActivity::default(),
             progress: self.progress,
             cluster,
@@ -127,251 +138,265 @@ impl<'s, C> Engine<'s, C> {
 }
 
 impl<'s> AnyEngine<'s> {
-    /// Records a trace from here on. The run is the same with and without it. What is in flight already arrives without a cause.
+    /// Starts recording a trace. Recording does not change the execution. Messages that are already in flight have no
+    /// cause in the trace.
     pub fn record(&mut self, recorder: Recorder<'s>) {
-        self.journal.record(recorder);
+        self.event_log.start_recording(recorder);
     }
 }
 
 impl AnyEngine<'_> {
-    /// Shows on `activity` what the simulation is doing.
-    pub fn show_on(&mut self, activity: CurrentActivity) {
+    /// Publishes the engine's current activity through `activity`, for a sampling profiler.
+    pub fn report_activity_to(&mut self, activity: CurrentActivity) {
         self.activity = activity;
     }
 
-    /// The last event so far: where a protocol panicked, if it did.
+    /// Returns the time and number of the latest event. After a panic, this is the event whose handler panicked.
     #[must_use]
     pub fn position(&self) -> Moment {
-        self.moment(self.journal.events())
+        self.moment(self.event_log.last_event())
     }
 
-    /// What has been counted so far.
+    /// Returns the counters of the run so far.
     #[must_use]
     pub const fn counters(&self) -> &Counters {
-        self.journal.counters()
+        self.event_log.counters()
     }
 
-    /// Starts a process, with what its disk holds.
-    pub(super) fn boot(&mut self, node: NodeId, cause: Cause) {
+    /// Boots a node from the contents of its disk.
+    pub(super) fn boot(&mut self, node: NodeId, cause: EventCause) {
         let incarnation = self.processes.incarnation(node);
-        self.handle(node, PlainEvent::Boot { incarnation }, cause);
+        self.handle(node, ErasedEvent::Boot { incarnation }, cause);
     }
 
-    /// Lets the next event happen.
+    /// Pops the next event and dispatches it.
     #[inline]
     pub(super) fn step(&mut self) {
-        let Some((at, node, due)) = self.schedule.pop() else {
+        let Some((at, node, due)) = self.scheduler.pop() else {
             return;
         };
         self.activity.set(Activity::Engine);
-        let last = self.schedule.now();
-        // In real time things happen when there is time for them, never before they are due.
-        self.schedule.advance(at);
+        let last = self.scheduler.now();
+        // In real-time mode an event can be processed late, but never early.
+        self.scheduler.advance(at);
         match due {
-            Due::Message(_) | Due::Unicast(_) if self.is_engaged(node) => {
-                self.wait_or_work(node, Waiting::Event(due));
+            ScheduledEvent::Message(_) | ScheduledEvent::Unicast(_)
+                if self.is_busy_or_slow(node) =>
+            {
+                self.enqueue_or_process(node, PendingInput::Event(due));
             }
-            Due::Message(_) | Due::Unicast(_) => self.arrive(node, due),
-            Due::Timer(row) if !self.timers.is_armed(row) => {
-                self.expire(node, row);
-                let events = self.journal.events();
-                self.lull.extend(last, events, events);
+            ScheduledEvent::Message(_) | ScheduledEvent::Unicast(_) => self.arrive(node, due),
+            ScheduledEvent::Timer(slot) if !self.timers.is_armed(slot) => {
+                self.fire_timer(node, slot);
+                let events = self.event_log.last_event();
+                self.idle_period.extend(last, events, events);
             }
-            Due::Timer(_) if self.was_missed(at) => {
-                self.schedule.push(self.schedule.now(), node, due)
+            ScheduledEvent::Timer(_) if self.is_missed_timer(at) => {
+                self.scheduler.push(self.scheduler.now(), node, due)
             }
-            Due::Timer(_) if self.is_engaged(node) => self.wait_or_work(node, Waiting::Event(due)),
-            Due::Timer(row) => self.expire(node, row),
-            Due::Job(row) => self.job_is_due(node, row, at),
-            Due::Fault(row) => self.fault_is_due(row, last),
-            Due::Resume => self.resume(node),
+            ScheduledEvent::Timer(_) if self.is_busy_or_slow(node) => {
+                self.enqueue_or_process(node, PendingInput::Event(due))
+            }
+            ScheduledEvent::Timer(slot) => self.fire_timer(node, slot),
+            ScheduledEvent::Job(slot) => self.on_job_due(node, slot, at),
+            ScheduledEvent::Fault(slot) => self.on_fault_due(slot, last),
+            ScheduledEvent::Resume => self.resume(node),
         }
     }
 
-    /// Is the process busy or slow, so that what happens to it waits or takes time?
+    /// Returns whether events at the node have to wait or take time to process.
     #[inline]
-    pub(super) fn is_engaged(&self, node: NodeId) -> bool {
+    pub(super) fn is_busy_or_slow(&self, node: NodeId) -> bool {
         self.processes
-            .has(node, Impairments::BUSY.with(Impairments::SLOW))
+            .has(node, NodeFlags::BUSY.with(NodeFlags::SLOW))
     }
 
-    /// The entry of a timer has come up: it runs out, unless it was stopped.
-    pub(super) fn expire(&mut self, node: NodeId, row: u32) {
-        let Some(expired) = self.timers.expire(node, row) else {
-            self.cluster.free(Value::Timer(row));
+    /// Handles the queue entry of a timer. The timer fires unless it was canceled.
+    pub(super) fn fire_timer(&mut self, node: NodeId, slot: u32) {
+        let Some(expired) = self.timers.expire(node, slot) else {
+            self.cluster.free(ValueRef::Timer(slot));
             return;
         };
-        self.journal.counters_mut().timers += 1;
+        self.event_log.counters_mut().timers += 1;
         let event = self.event(EventKind::Timer, node, expired.hash);
-        self.note(event, expired.cause, node, |text| {
-            What::Timer(text(Value::Timer(row)))
+        self.trace_event(event, expired.cause, node, |text| {
+            TraceEventKind::Timer(text(ValueRef::Timer(slot)))
         });
         let depth = expired.depth;
-        self.handle(node, PlainEvent::Timer(row), Cause { event, depth });
+        self.handle(node, ErasedEvent::Timer(slot), EventCause { event, depth });
     }
 
-    /// Takes a job into the workload.
-    pub(super) fn add_job(&mut self, job: Timetable) {
-        let row = self.workload.add(job);
-        self.begin_job(row);
-        // Who was quiet has something to do again.
-        if matches!(self.progress, Progress::Over(Ended::Quiescent, _)) {
-            self.progress = Progress::Running;
+    /// Adds a job to the workload and schedules its first requests.
+    pub(super) fn add_job(&mut self, job: JobSchedule) {
+        let slot = self.workload.add(job);
+        self.start_job(slot);
+        // The new job wakes up a quiescent run.
+        if matches!(self.progress, RunState::Stopped(StopReason::Quiescent, _)) {
+            self.progress = RunState::Running;
         }
     }
 
-    /// Schedules the first request of a job to each process. One entry a process, so that budgets are looked at between any two.
-    pub(super) fn begin_job(&mut self, row: u32) {
-        let since = self.since().max(self.schedule.now());
-        for (node, at) in self.workload.begin(row, since.as_nanos()) {
-            if self.is_here(node) {
-                self.schedule
-                    .push(SimTime::from_nanos(at), node, Due::Job(row));
+    /// Schedules the first request of a job at each of its nodes. Each node gets a separate queue entry, so that the
+    /// limits are checked between requests.
+    pub(super) fn start_job(&mut self, slot: u32) {
+        let since = self.start_time().max(self.scheduler.now());
+        for (node, at) in self.workload.start(slot, since.as_nanos()) {
+            if self.is_local(node) {
+                self.scheduler
+                    .push(SimTime::from_nanos(at), node, ScheduledEvent::Job(slot));
             }
         }
     }
 
-    fn job_is_due(&mut self, node: NodeId, row: u32, at: SimTime) {
-        if self.is_closed() {
+    fn on_job_due(&mut self, node: NodeId, slot: u32, at: SimTime) {
+        if self.is_workload_stopped() {
             return;
         }
-        let (n, again) = self.workload.due(row, node, at.as_nanos());
-        if let Some(at) = again {
-            self.schedule
-                .push(SimTime::from_nanos(at), node, Due::Job(row));
+        let (n, next_at) = self.workload.advance(slot, node, at.as_nanos());
+        if let Some(at) = next_at {
+            self.scheduler
+                .push(SimTime::from_nanos(at), node, ScheduledEvent::Job(slot));
         }
-        if self.is_engaged(node) {
-            self.wait_or_work(node, Waiting::Job(row, n));
+        if self.is_busy_or_slow(node) {
+            self.enqueue_or_process(node, PendingInput::Job(slot, n));
         } else {
-            self.ask_job(node, row, n);
+            self.issue_job_request(node, slot, n);
         }
     }
 
-    /// Asks a process for what a job wants of it that has asked it `n` times before.
-    pub(super) fn ask_job(&mut self, node: NodeId, job: u32, n: u64) {
-        let number = self.workload.number(job, node, n);
-        let (row, hash) = self.cluster.request(job, number);
-        self.requested(node, row, hash);
+    /// Issues the `n`-th request (counting from 0) of a job to a node.
+    pub(super) fn issue_job_request(&mut self, node: NodeId, job: u32, n: u64) {
+        let number = self.workload.request_number(job, node, n);
+        let (slot, hash) = self.cluster.create_request(job, number);
+        self.deliver_request(node, slot, hash);
     }
 
-    /// A process is asked for something; if it is down, nobody hears it.
-    pub(super) fn requested(&mut self, node: NodeId, row: u32, hash: u64) {
-        let request = Value::Request(row);
+    /// Delivers a request to a node. The request is skipped if the node is down.
+    pub(super) fn deliver_request(&mut self, node: NodeId, slot: u32, hash: u64) {
+        let request = ValueRef::Request(slot);
         if !self.processes.is_up(node) {
-            self.journal.counters_mut().requests_to_crashed += 1;
+            self.event_log.counters_mut().requests_to_crashed += 1;
             let event = self.event(EventKind::Skip, node, hash);
-            self.note(event, 0, node, |text| What::Skip(text(request)));
+            self.trace_event(event, 0, node, |text| TraceEventKind::Skip(text(request)));
             return self.cluster.free(request);
         }
-        self.journal.counters_mut().requests += 1;
+        self.event_log.counters_mut().requests += 1;
         let event = self.event(EventKind::Request, node, hash);
-        self.note(event, 0, node, |text| What::Request(text(request)));
-        self.observe(event, PlainFact::Requested(node, row));
-        self.handle(node, PlainEvent::Request(row), Cause { event, depth: 0 });
+        self.trace_event(event, 0, node, |text| {
+            TraceEventKind::Request(text(request))
+        });
+        self.observe(event, ErasedObservation::Requested(node, slot));
+        self.handle(
+            node,
+            ErasedEvent::Request(slot),
+            EventCause { event, depth: 0 },
+        );
     }
 
-    /// Gives the next event its number, and takes it into the fingerprint.
+    /// Assigns the next event number and hashes the event into the fingerprint.
     #[inline]
     pub(super) fn event(&mut self, kind: EventKind, node: NodeId, detail: u64) -> u64 {
-        self.journal.event(self.schedule.now(), kind, node, detail)
+        self.event_log
+            .register_event(self.scheduler.now(), kind, node, detail)
     }
 
-    /// This event, now.
+    /// Pairs an event number with the current time.
     #[inline]
     pub(super) fn moment(&self, event: u64) -> Moment {
         Moment {
-            at: self.schedule.now(),
+            at: self.scheduler.now(),
             event,
         }
     }
 
-    /// A fault has made a difference in this event.
-    pub(super) fn fire(&mut self, fault: u32, event: u64) {
+    /// Records that a fault fired, that is, had an effect, in `event`.
+    pub(super) fn fire_fault(&mut self, fault: u32, event: u64) {
         let moment = self.moment(event);
-        self.journal.fault(fault, moment);
+        self.event_log.count_fault(fault, moment);
         self.activate(fault, event);
     }
 
-    /// Writes an event down, if somebody records. `what` is given a way to the summaries of values.
+    /// Appends an event to the trace if one is being recorded. The closure builds the event and receives a function
+    /// that returns the summary of a value.
     #[inline(always)]
-    pub(super) fn note(
+    pub(super) fn trace_event(
         &mut self,
         id: u64,
         cause: u64,
         node: NodeId,
-        what: impl FnOnce(&mut dyn FnMut(Value) -> TextId) -> What,
+        make_kind: impl FnOnce(&mut dyn FnMut(ValueRef) -> TextId) -> TraceEventKind,
     ) {
-        if self.journal.is_recording() {
-            self.write_down(id, cause, node, what);
+        if self.event_log.is_recording() {
+            self.record_trace_event(id, cause, node, make_kind);
         }
     }
 
     #[cold]
-    fn write_down(
+    fn record_trace_event(
         &mut self,
         id: u64,
         cause: u64,
         node: NodeId,
-        what: impl FnOnce(&mut dyn FnMut(Value) -> TextId) -> What,
+        make_kind: impl FnOnce(&mut dyn FnMut(ValueRef) -> TextId) -> TraceEventKind,
     ) {
-        let Some(recorder) = self.journal.recorder() else {
+        let Some(recorder) = self.event_log.recorder() else {
             return;
         };
         let before = self.activity.read();
         self.activity.set(Activity::Trace);
         let cluster = &self.cluster;
-        let what = what(&mut |value| recorder.summary(cluster.value(value)));
-        recorder.record(Record {
+        let make_kind = make_kind(&mut |value| recorder.summary(cluster.value(value)));
+        recorder.record(TraceEvent {
             id,
             cause,
-            at: self.schedule.now(),
+            at: self.scheduler.now(),
             node,
-            what,
+            what: make_kind,
         });
         self.activity.set(before);
     }
 
-    /// Shows something to the properties.
-    pub(super) fn observe(&mut self, event: u64, seen: PlainFact) {
+    /// Passes an observation to the checkers.
+    pub(super) fn observe(&mut self, event: u64, observation: ErasedObservation) {
         self.activity.set(Activity::Properties);
         let moment = self.moment(event);
         if let Some(gst) = self.faults.take_unstable_until() {
             let at = SimTime::ZERO;
             self.cluster
-                .observe(Moment { at, event }, PlainFact::Disrupted(gst));
+                .observe(Moment { at, event }, ErasedObservation::Disrupted(gst));
         }
-        if let Some(at) = self.faults.stabilised(moment.at) {
+        if let Some(at) = self.faults.take_elapsed_gst(moment.at) {
             self.cluster
-                .observe(Moment { at, event }, PlainFact::Healed);
+                .observe(Moment { at, event }, ErasedObservation::Healed);
         }
-        self.cluster.observe(moment, seen);
+        self.cluster.observe(moment, observation);
         self.activity.set(Activity::Engine);
     }
 
-    /// Shows the states of processes to the invariants, after an event of this process.
+    /// Checks the invariants against the node states after an event at `node`.
     #[cold]
-    pub(super) fn inspect(&mut self, node: NodeId, event: u64) {
+    pub(super) fn check_invariants(&mut self, node: NodeId, event: u64) {
         self.activity.set(Activity::Properties);
         let (moment, processes) = (self.moment(event), &self.processes);
         self.cluster
-            .inspect(moment, node, &|node| processes.is_up(node));
+            .check_invariants(moment, node, &|node| processes.is_up(node));
         self.activity.set(Activity::Engine);
     }
 }
 
-/// The world as processes see it whose choices are drawn from this seed.
+/// Creates the handler environment. `choices` is the seed for the protocol's random choices.
 pub(super) fn environment(setup: &Setup, choices: u64) -> Env {
-    let choices = Choices::Keyed {
-        key: Key::new(choices, Purpose::Choice),
-        made: 0,
+    let choices = ChoiceSource::Keyed {
+        key: DrawKey::new(choices, Purpose::Choice),
+        choice_count: 0,
     };
     let mut env = Env::new(NodeId(0), setup.nodes, choices);
     env.overlay = setup.network.overlay.clone();
-    env.newcomers = newcomers(&setup.faults).into_keys().collect();
+    env.late_joiners = late_joiners(&setup.faults).into_keys().collect();
     env
 }
 
-/// The number of the process at this place.
-pub(super) fn node_id(place: usize) -> NodeId {
-    NodeId(u32::try_from(place).expect("processes have numbers of 32 bits"))
+/// Converts an index to a node ID.
+pub(super) fn node_id(index: usize) -> NodeId {
+    NodeId(u32::try_from(index).expect("node index should fit in a u32"))
 }

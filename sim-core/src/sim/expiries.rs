@@ -1,36 +1,36 @@
-//! When timers run out, where that is written out: a process that is slow to notice the time, timer by timer.
+//! Scripted timer expiries, which delay individual timers as if the node were slow to process them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::wire::deliveries::SingleCopies;
+use super::net::script::MessageScript;
 use crate::kernel::id::NodeId;
-use crate::kernel::time::{SimTime, Span};
+use crate::kernel::time::{SimDuration, SimTime};
 
-/// The moments at which timers may run out, by process and kind. No timer runs out before its time: it waits for the next of these
-/// moments, for ever if there is none.
+/// The times at which timers are allowed to fire, by node and timer kind. A timer never fires early. It fires at the
+/// first listed time at or after its deadline, or never if there is no such time.
 ///
-/// The kind of a timer is the word with which traces begin its name, as with [`SingleCopies`]: `election` of `election timeout`. A
-/// whole name, as `call 3`, means one timer of several of its kind.
+/// As in [`MessageScript`], the kind is the first word of the name in the trace, such as `election` for
+/// `election timeout`. A full name, such as `call 3`, selects a single timer of its kind.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Expiries(BTreeMap<(NodeId, String), BTreeSet<SimTime>>);
+pub struct ScriptedExpiries(BTreeMap<(NodeId, String), BTreeSet<SimTime>>);
 
-impl Expiries {
-    /// At this time after the start a timer of this kind, or of this name, may run out.
-    pub fn add(&mut self, node: NodeId, kind: String, at: Span) {
-        let moments = self.0.entry((node, kind)).or_default();
-        moments.insert(SimTime::ZERO.after(at));
+impl ScriptedExpiries {
+    /// Allows timers with the given kind or full name to fire at time `at`.
+    pub fn add(&mut self, node: NodeId, kind: String, at: SimDuration) {
+        let times = self.0.entry((node, kind)).or_default();
+        times.insert(SimTime::ZERO.after(at));
     }
 
-    /// When the timer of this name runs out, whose time is over at `due`; `None`: never.
-    pub(super) fn next(&self, node: NodeId, name: &str, due: SimTime) -> Option<SimTime> {
-        let next = |called: &str| {
+    /// Returns the time at which the timer `name` with deadline `due` fires, or `None` if it never fires.
+    pub(super) fn next_expiry(&self, node: NodeId, name: &str, due: SimTime) -> Option<SimTime> {
+        let next = |key: &str| {
             self.0
-                .get(&(node, called.to_owned()))?
+                .get(&(node, key.to_owned()))?
                 .range(due..)
                 .next()
                 .copied()
         };
-        [name, SingleCopies::kind(name)]
+        [name, MessageScript::kind(name)]
             .into_iter()
             .filter_map(next)
             .min()
@@ -42,22 +42,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_timer_waits_for_the_next_moment_of_its_kind() {
-        let ms = |ms| SimTime::ZERO.after(Span::from_millis(ms));
-        let mut expiries = Expiries::default();
+    fn timer_fires_at_next_scripted_time_for_its_kind() {
+        let ms = |ms| SimTime::ZERO.after(SimDuration::from_millis(ms));
+        let mut expiries = ScriptedExpiries::default();
         for at in [300, 100] {
-            expiries.add(NodeId(1), "election".to_owned(), Span::from_millis(at));
+            expiries.add(
+                NodeId(1),
+                "election".to_owned(),
+                SimDuration::from_millis(at),
+            );
         }
-        let next = |node, due| expiries.next(NodeId(node), "election timeout", ms(due));
+        let next = |node, due| expiries.next_expiry(NodeId(node), "election timeout", ms(due));
         assert_eq!([next(1, 100), next(1, 101)], [Some(ms(100)), Some(ms(300))]);
         assert_eq!([next(1, 301), next(0, 5)], [None, None]);
     }
 
     #[test]
-    fn a_whole_name_means_one_timer() {
-        let (mut expiries, at) = (Expiries::default(), Span::from_millis(5));
+    fn full_name_selects_a_single_timer() {
+        let (mut expiries, at) = (ScriptedExpiries::default(), SimDuration::from_millis(5));
         expiries.add(NodeId(1), "call 3".to_owned(), at);
-        let next = |name| expiries.next(NodeId(1), name, SimTime::ZERO);
+        let next = |name| expiries.next_expiry(NodeId(1), name, SimTime::ZERO);
         assert_eq!(
             [next("call 3"), next("call 4")],
             [Some(SimTime::ZERO.after(at)), None]

@@ -1,20 +1,20 @@
-//! How much memory the states of processes take, as far as it can be known: the same on every machine.
+//! A machine-independent estimate of the memory used by node states.
 //!
-//! Nobody counts what a protocol allocates. But all of its state is `Hash`: what it would feed to a hash is what it holds. Of a
-//! large cluster a sample is looked at, for all processes run the same few programs.
+//! Allocations are not tracked. Instead, all protocol state implements `Hash`, and its size is taken to be the number
+//! of bytes that it feeds to a hasher. Large clusters are sampled, because all nodes run the same few programs.
 
 use std::hash::{Hash, Hasher};
 
-/// Accounted bytes of a process besides its state: no process takes less.
-pub const BYTES_PROCESS: u64 = 64;
+/// Accounted overhead per node in bytes, in addition to its state.
+pub const BYTES_PER_NODE: u64 = 64;
 
-/// All of the first so many processes are looked at, and then one of so many.
-const SAMPLE: u64 = 64;
+/// The first `SAMPLE_STRIDE` nodes are all measured, and after that one in every `SAMPLE_STRIDE`.
+const SAMPLE_STRIDE: u64 = 64;
 
-/// Counts the bytes that it is fed.
-struct Counter(u64);
+/// A hasher that counts its input bytes.
+struct ByteCounter(u64);
 
-impl Hasher for Counter {
+impl Hasher for ByteCounter {
     fn finish(&self) -> u64 {
         self.0
     }
@@ -28,39 +28,38 @@ impl Hasher for Counter {
     }
 }
 
-/// Accounted bytes of a process with this state.
-pub(super) fn bytes_of(state: &impl Hash) -> u64 {
-    let mut counter = Counter(BYTES_PROCESS);
+/// Returns the accounted size in bytes of a node with the given state.
+pub(super) fn accounted_size(state: &impl Hash) -> u64 {
+    let mut counter = ByteCounter(BYTES_PER_NODE);
     state.hash(&mut counter);
     counter.finish()
 }
 
-/// What is known of the first processes of a cluster.
+/// A running estimate of the cluster's size from a sample of its nodes.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Sample {
+pub(super) struct SizeEstimator {
     bytes: u64,
-    /// For so many processes do those stand that were looked at.
+    /// Number of nodes that the sampled ones represent.
     processes: u64,
 }
 
-impl Sample {
-    /// Looks at the process at this place, if it is one of the sample; gives whether it is. All are offered, in their order.
-    pub(super) fn look(&mut self, place: usize, bytes: impl FnOnce() -> u64) -> bool {
-        let place = place as u64;
-        let stands_for = match place {
-            0..SAMPLE => 1,
-            _ if place % SAMPLE == 0 => SAMPLE,
+impl SizeEstimator {
+    /// Measures the node at `index` if it belongs to the sample, and returns whether it does. Must be called for every
+    /// node, in order.
+    pub(super) fn sample(&mut self, index: usize, bytes: impl FnOnce() -> u64) -> bool {
+        let index = index as u64;
+        let weight = match index {
+            0..SAMPLE_STRIDE => 1,
+            _ if index % SAMPLE_STRIDE == 0 => SAMPLE_STRIDE,
             _ => return false,
         };
-        self.bytes = self
-            .bytes
-            .saturating_add(bytes().saturating_mul(stands_for));
-        self.processes += stands_for;
+        self.bytes = self.bytes.saturating_add(bytes().saturating_mul(weight));
+        self.processes += weight;
         true
     }
 
-    /// What so many processes take if the others are like those that were looked at.
-    pub(super) fn of(&self, processes: usize) -> u64 {
+    /// Extrapolates the sample to the size in bytes of `processes` nodes.
+    pub(super) fn estimate(&self, processes: usize) -> u64 {
         let bytes = u128::from(self.bytes) * processes as u128;
         u64::try_from(bytes / u128::from(self.processes.max(1))).unwrap_or(u64::MAX)
     }
@@ -71,11 +70,11 @@ mod tests {
     use serde::{Deserialize, Serialize};
 
     use crate::kernel::prelude::*;
-    use crate::sim::{Ended, Setup, Sim};
+    use crate::sim::{Setup, Sim, StopReason};
 
-    /// Remembers a number of each process from the start, and one more a message.
+    /// A protocol that stores one integer per node at boot and one more per message.
     #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-    struct Hoarder(Vec<u64>);
+    struct GrowingState(Vec<u64>);
 
     #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     struct Again;
@@ -86,7 +85,7 @@ mod tests {
         }
     }
 
-    impl Protocol for Hoarder {
+    impl Protocol for GrowingState {
         type Offers = Silent;
         type Needs = Net<Again>;
         type Timer = Never;
@@ -105,30 +104,34 @@ mod tests {
         }
     }
 
-    fn run(nodes: u32, memory: u64) -> (Ended, u64, u64) {
+    fn run(nodes: u32, memory: u64) -> (StopReason, u64, u64) {
         let mut setup = Setup::new(nodes, 1);
-        setup.limits.memory = memory;
-        setup.limits.events = 2_000_000;
-        setup.limits.at = Span::MAX;
-        let outcome = Sim::new(setup, |_| Hoarder::default()).run();
-        (outcome.ended, outcome.events, outcome.state)
+        setup.limits.max_memory = memory;
+        setup.limits.max_events = 2_000_000;
+        setup.limits.max_time = SimDuration::MAX;
+        let outcome = Sim::new(setup, |_| GrowingState::default()).run();
+        (outcome.stop_reason, outcome.events, outcome.state_bytes)
     }
 
-    /// 5,000 processes with 5,000 numbers each: 200 MB. It ends long before they have them.
+    /// 5,000 nodes with 5,000 integers each need 200 MB. The run must stop long before all of it is allocated.
     #[test]
-    fn what_processes_begin_with_counts() {
+    fn initial_state_counts_toward_memory_limit() {
         let (ended, events, state) = run(5_000, 10_000_000);
-        assert_eq!((ended, events), (Ended::Memory, 1));
+        assert_eq!((ended, events), (StopReason::Memory, 1));
         assert!((200_000_000..210_000_000).contains(&state), "{state}");
         let (ended, events, _) = run(5_000, 1_000);
-        assert_eq!((ended, events), (Ended::Memory, 0), "none has begun");
+        assert_eq!(
+            (ended, events),
+            (StopReason::Memory, 0),
+            "no node should have booted"
+        );
     }
 
     #[test]
-    fn what_processes_gather_counts() {
+    fn state_growth_counts_toward_memory_limit() {
         let (ended, events, _) = run(1, 1_000_000);
-        assert_eq!(ended, Ended::Memory);
+        assert_eq!(ended, StopReason::Memory);
         assert!(events < 1_000_000, "{events}");
-        assert_eq!(run(1, 1 << 30).0, Ended::Events);
+        assert_eq!(run(1, 1 << 30).0, StopReason::Events);
     }
 }

@@ -1,118 +1,127 @@
-//! What a run tells. While it goes on: its figures, the states of its processes, and how its promises stand; that changes nothing. At its
-//! end: its outcome.
+//! Queries on a run: metrics, node states and interim verdicts while it is in progress, and the outcome when it ends.
+//! Queries do not affect the execution.
 
 use crate::kernel::id::NodeId;
-use crate::kernel::property::End;
-use crate::kernel::time::{SimTime, Span};
-use crate::trace::What;
+use crate::kernel::property::RunEnd;
+use crate::kernel::time::{SimDuration, SimTime};
+use crate::trace::TraceEventKind;
 
 use super::activity::Activity;
 use super::engine::{AnyEngine, node_id};
-use super::journal::EventKind;
-use super::levels::Level;
-use super::outcome::{Counters, Ended, Outcome, Reading, Verdict};
+use super::event_log::EventKind;
+use super::gauges::GaugeStats;
+use super::outcome::{Counters, MetricsSnapshot, PropertyVerdict, SimOutcome, StopReason};
 
 impl AnyEngine<'_> {
-    /// Lets quantities be read that processes tell as they rise and fall.
-    pub fn watch_levels(&mut self) {
-        self.journal.watch_levels();
+    /// Enables tracking of the gauges that nodes report.
+    pub fn watch_gauges(&mut self) {
+        self.event_log.watch_gauges();
     }
 
-    /// Lets the memory of processes be read as another such quantity, `memory`. Each reading looks at all of their states.
+    /// Enables the built-in `memory` gauge. Each snapshot then traverses the state of every node.
     pub fn watch_memory(&mut self) {
-        self.journal.watch_levels().memory = true;
+        self.event_log.watch_gauges().memory = true;
     }
 
-    /// What has been counted and measured so far, if all has happened that is due up to `at`.
-    pub fn read(&mut self, at: SimTime) -> Reading {
-        let end = self.end_at(at, Ended::Time, None);
-        Reading {
+    /// Returns the counters and metrics collected so far. All events up to time `at` must have been processed.
+    pub fn snapshot(&mut self, at: SimTime) -> MetricsSnapshot {
+        let end = self.run_end_at(at, StopReason::Time, None);
+        MetricsSnapshot {
             at,
-            events: self.journal.count(),
-            counters: self.counted(),
-            in_flight: self.wire.copies(),
-            levels: self.levels(at),
+            events: self.event_log.event_count(),
+            counters: self.total_counters(),
+            in_flight: self.net.copies(),
+            gauges: self.read_gauges(at),
             measures: self.cluster.measure(&end),
         }
     }
 
-    /// The state of a process for people, on several lines: its program, and its disk if it has one.
+    /// Returns a multi-line, human-readable dump of a node's program and, unless it is empty, its disk.
     #[must_use]
-    pub fn state_text(&self, node: NodeId) -> String {
-        self.cluster.state_text(node)
+    pub fn format_state(&self, node: NodeId) -> String {
+        self.cluster.format_state(node)
     }
 
-    /// What the properties would say if the run were cut off here. They go on as if nobody had asked.
+    /// Returns the verdicts that the checkers would give if the run were stopped now. The checkers are not modified.
     #[must_use]
-    pub fn verdicts(&self) -> Vec<Verdict> {
-        let cut_off = self.end_at(self.schedule.now(), Ended::Events, None);
-        self.cluster.verdicts(&cut_off)
+    pub fn verdicts(&self) -> Vec<PropertyVerdict> {
+        let run_end = self.run_end_at(self.scheduler.now(), StopReason::Events, None);
+        self.cluster.verdicts(&run_end)
     }
 
-    pub(super) fn levels(&mut self, at: SimTime) -> Vec<(&'static str, Level)> {
-        let Some(levels) = self.journal.levels() else {
+    pub(super) fn read_gauges(&mut self, at: SimTime) -> Vec<(&'static str, GaugeStats)> {
+        let Some(gauges) = self.event_log.gauges() else {
             return Vec::new();
         };
-        if levels.memory {
+        if gauges.memory {
             for node in (0..self.processes.len()).map(node_id) {
                 if self.processes.is_up(node) {
                     let bytes = self.cluster.state_bytes(node);
-                    levels.set("memory", node, bytes, (at, None));
+                    gauges.set("memory", node, bytes, (at, None));
                 }
             }
         }
-        levels.read(at)
+        gauges.read(at)
     }
 
-    pub(super) fn counted(&self) -> Counters {
-        let counters = self.journal.counters();
+    pub(super) fn total_counters(&self) -> Counters {
+        let counters = self.event_log.counters();
         Counters {
-            sends: self.step.env.handed_over.unwrap_or(counters.messages),
+            sends: self.step.env.link_sends.unwrap_or(counters.messages),
             ..counters.clone()
         }
     }
 
-    pub(super) fn end_at(&self, at: SimTime, ended: Ended, quiet_since: Option<SimTime>) -> End {
-        let complete = matches!(ended, Ended::Quiescent | Ended::Time);
-        End {
+    pub(super) fn run_end_at(
+        &self,
+        at: SimTime,
+        stop_reason: StopReason,
+        quiet_since: Option<SimTime>,
+    ) -> RunEnd {
+        let complete = matches!(stop_reason, StopReason::Quiescent | StopReason::Time);
+        RunEnd {
             at,
             complete,
-            quiet_since: quiet_since.filter(|_| !self.faults.outlasts()),
-            within: Span::ZERO,
+            idle_since: quiet_since.filter(|_| !self.faults.outlasts_run()),
+            within: SimDuration::ZERO,
             disruptions: self.faults.disruptions().clone(),
         }
     }
 
-    /// What had happened when the protocol panicked; the panic itself is the last event.
-    pub fn panicked(&mut self) -> Outcome {
+    /// Returns the outcome of a run in which the protocol panicked. The panic is recorded as the last event.
+    pub fn outcome_after_panic(&mut self) -> SimOutcome {
         let node = self.step.env.me;
-        // A handler runs right after its event has been numbered.
-        let cause = self.journal.events();
+        // A handler runs right after its event is numbered, so the latest event caused the panic.
+        let cause = self.event_log.last_event();
         let event = self.event(EventKind::Panic, node, 0);
-        self.note(event, cause, node, |_| What::Panic);
-        self.outcome(Ended::Panicked, None)
+        self.trace_event(event, cause, node, |_| TraceEventKind::Panic);
+        self.outcome(StopReason::Panicked, None)
     }
 
-    pub(super) fn outcome(&mut self, ended: Ended, quiet_since: Option<SimTime>) -> Outcome {
-        self.activity.set(Activity::Nothing);
-        // Nothing was owed before the global stabilisation time, also in a run that was over before.
-        self.faults.stabilised(SimTime::from_nanos(u64::MAX));
-        let end = self.end_at(self.schedule.now(), ended, quiet_since);
-        Outcome {
-            ended,
-            at: self.schedule.now(),
-            events: self.journal.count(),
-            fingerprint: self.journal.fingerprint(self.step.env.answers),
-            counters: self.counted(),
-            marks: self.journal.marks().clone(),
-            faults: self.journal.faults().to_vec(),
+    pub(super) fn outcome(
+        &mut self,
+        stop_reason: StopReason,
+        quiet_since: Option<SimTime>,
+    ) -> SimOutcome {
+        self.activity.set(Activity::Idle);
+        // No deadline applies before the global stabilization time (GST), even if the run ends before it.
+        self.faults.take_elapsed_gst(SimTime::from_nanos(u64::MAX));
+        let end = self.run_end_at(self.scheduler.now(), stop_reason, quiet_since);
+        SimOutcome {
+            stop_reason,
+            at: self.scheduler.now(),
+            events: self.event_log.event_count(),
+            fingerprint: self.event_log.fingerprint(self.step.env.choice_hash),
+            counters: self.total_counters(),
+            marks: self.event_log.marks().clone(),
+            faults: self.event_log.faults().to_vec(),
             verdicts: self.cluster.finish(&end),
-            in_flight: self.wire.copies(),
-            levels: self.levels(end.at),
+            in_flight: self.net.copies(),
+            gauges: self.read_gauges(end.at),
             last_repair: self.faults.last_repair(),
             crashed: self.processes.crashed(),
-            state: self.state,
-            trace: self.journal.end_recording(),
+            state_bytes: self.state_bytes,
+            trace: self.event_log.end_recording(),
         }
     }
 }

@@ -1,84 +1,85 @@
-//! The rule of interpretation, as [`crate::kernel::protocol`] states it: set the environment, call the one handler, carry
-//! out the effects in order. A crash may fall between any two of them, and a write to a slow disk may hold up the rest.
+//! The effect interpreter, as specified in [`crate::kernel::protocol`]. It sets up the environment, calls the handler
+//! and executes the effects in order. A crash can occur between any two effects, and a write to a slow disk blocks the
+//! effects after it.
 
 use std::collections::VecDeque;
 
-use crate::kernel::canonical::{Fold, digest};
+use crate::kernel::canonical::{StableHasher, digest};
 use crate::kernel::id::NodeId;
-use crate::kernel::time::{LocalTime, SimTime, Span};
-use crate::trace::What;
+use crate::kernel::time::{LocalTime, SimDuration, SimTime};
+use crate::trace::TraceEventKind;
 
 use super::activity::Activity;
-use super::cluster::{PlainEffect, PlainEvent, PlainFact, Value};
+use super::cluster::{ErasedEffect, ErasedEvent, ErasedObservation, ValueRef};
 use super::engine::AnyEngine;
-use super::journal::EventKind;
-use super::live::Output;
-use super::processes::disk::Written;
-use super::processes::impairment::Impairments;
-use super::schedule::Due;
+use super::event_log::EventKind;
+use super::processes::disk::WriteStatus;
+use super::processes::fault_state::NodeFlags;
+use super::real_time::Output;
+use super::schedule::ScheduledEvent;
 use super::timers::ArmedTimer;
 
-/// The event that a handler is working on, as the cause of what it does.
+/// The event that a handler is processing, which is the cause of all its effects.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Cause {
+pub(crate) struct EventCause {
     pub(super) event: u64,
-    /// Length of the chain of network messages that led to it.
+    /// Length of the causal chain of network messages that led to the event.
     pub(super) depth: u32,
 }
 
-/// What a process can have that its handler notices.
-const SEEN_BY_HANDLER: Impairments = Impairments::CLOCK
-    .with(Impairments::BYZANTINE)
-    .with(Impairments::STRETCHED);
+/// Node flags that change the environment of a handler.
+const VISIBLE_TO_HANDLER: NodeFlags = NodeFlags::CLOCK
+    .with(NodeFlags::BYZANTINE)
+    .with(NodeFlags::BROWNOUT);
 
 impl AnyEngine<'_> {
-    /// Lets a process handle an event, and holds its invariants against what it and its disk are afterwards.
-    pub(super) fn handle(&mut self, node: NodeId, input: PlainEvent, cause: Cause) {
-        if !self.inspects {
+    /// Processes an event at a node, then checks the invariants against the resulting program and disk state.
+    pub(super) fn handle(&mut self, node: NodeId, input: ErasedEvent, cause: EventCause) {
+        if !self.checks_invariants {
             return self.interpret(node, input, cause);
         }
-        self.cluster.remember(node);
+        self.cluster.save_previous_state(node);
         self.interpret(node, input, cause);
-        self.inspect(node, cause.event);
+        self.check_invariants(node, cause.event);
     }
 
-    /// Sets the environment, calls the handler, carries out the effects in order.
+    /// Sets up the environment, calls the handler and executes its effects in order.
     #[inline]
-    fn interpret(&mut self, node: NodeId, input: PlainEvent, cause: Cause) {
+    fn interpret(&mut self, node: NodeId, input: ErasedEvent, cause: EventCause) {
         let env = &mut self.step.env;
-        let now = i64::try_from(self.schedule.now().as_nanos()).unwrap_or(i64::MAX);
+        let now = i64::try_from(self.scheduler.now().as_nanos()).unwrap_or(i64::MAX);
         let local = LocalTime::from_nanos(now);
         (env.me, env.now, env.monotonic) = (node, local, local);
-        let is_seen = self.processes.has(node, SEEN_BY_HANDLER);
-        if is_seen {
-            self.show_impairments(node);
+        let has_visible_faults = self.processes.has(node, VISIBLE_TO_HANDLER);
+        if has_visible_faults {
+            self.expose_faults(node);
         }
         self.activity.set(Activity::Protocol);
         self.cluster.handle(node, input, &mut self.step);
         self.activity.set(Activity::Engine);
-        if is_seen {
-            self.blame(node, cause);
+        if has_visible_faults {
+            self.attribute_fault_effects(node, cause);
         }
-        // The commonest of all handlers do nothing, or send once.
+        // Fast path: most handlers have no effects or send a single message.
         match self.step.effects[..] {
             [] => return,
-            [PlainEffect::Send(sent)] => {
+            [ErasedEffect::Send(transmission)] => {
                 self.step.effects.clear();
-                self.transmit(node, &sent, cause);
+                self.transmit(node, &transmission, cause);
                 return self.count_effect(node, cause);
             }
             _ => (),
         }
         let mut effects = std::mem::take(&mut self.step.effects);
-        for place in 0..effects.len() {
-            if let Err(at) = self.carry_out(node, effects[place], cause) {
-                let rest = effects[place..].iter().copied().collect();
+        for index in 0..effects.len() {
+            if let Err(at) = self.execute_effect(node, effects[index], cause) {
+                let rest = effects[index..].iter().copied().collect();
                 self.wait_for_disk(node, rest, cause, at);
                 break;
             }
             if !self.processes.is_up(node) {
-                // The crash fell between two effects: what follows does not happen.
-                self.drop_effects(node, effects.drain(place + 1..));
+                // The node crashed between two effects, so the remaining effects are discarded.
+                self.drop_effects(node, effects.drain(index + 1..));
                 break;
             }
         }
@@ -86,22 +87,22 @@ impl AnyEngine<'_> {
         self.step.effects = effects;
     }
 
-    /// Carries out what a slow disk has held up: the write, which is durable by now, and what follows it.
-    pub(super) fn carry_on(
+    /// Completes a write to a slow disk, which is now durable, and executes the effects that it blocked.
+    pub(super) fn resume_effects(
         &mut self,
         node: NodeId,
-        mut effects: VecDeque<PlainEffect>,
-        cause: Cause,
+        mut effects: VecDeque<ErasedEffect>,
+        cause: EventCause,
     ) {
-        if let Some(PlainEffect::Persist { row, .. }) = effects.pop_front() {
-            self.durable(node, row, cause);
+        if let Some(ErasedEffect::Persist { slot, .. }) = effects.pop_front() {
+            self.complete_write(node, slot, cause);
             self.count_effect(node, cause);
         }
         while self.processes.is_up(node) {
             let Some(&effect) = effects.front() else {
                 return;
             };
-            if let Err(at) = self.carry_out(node, effect, cause) {
+            if let Err(at) = self.execute_effect(node, effect, cause) {
                 return self.wait_for_disk(node, effects, cause, at);
             }
             effects.pop_front();
@@ -109,86 +110,99 @@ impl AnyEngine<'_> {
         self.drop_effects(node, effects);
     }
 
-    /// These effects of a process do not happen.
+    /// Discards effects without executing them and frees their values.
     pub(super) fn drop_effects(
         &mut self,
         node: NodeId,
-        effects: impl IntoIterator<Item = PlainEffect>,
+        effects: impl IntoIterator<Item = ErasedEffect>,
     ) {
         let mut sends = 0;
         for effect in effects {
-            sends += u32::from(matches!(effect, PlainEffect::Send(_)));
+            sends += u32::from(matches!(effect, ErasedEffect::Send(_)));
             if let Some(value) = effect.value() {
                 self.cluster.free(value);
             }
         }
-        self.cluster.take_back_sends(node, sends);
+        self.cluster.roll_back_sends(node, sends);
     }
 
-    /// Carries out one effect. If it is a write that takes time, gives the moment at which it will be durable: until then, all
-    /// effects behind it wait.
+    /// Executes one effect. For a write to a slow disk, returns `Err` with the time at which the write becomes durable.
+    /// All later effects must wait until then.
     #[inline(always)]
-    fn carry_out(
+    fn execute_effect(
         &mut self,
         node: NodeId,
-        effect: PlainEffect,
-        cause: Cause,
+        effect: ErasedEffect,
+        cause: EventCause,
     ) -> Result<(), SimTime> {
         match effect {
-            PlainEffect::Send(sent) => self.transmit(node, &sent, cause),
-            PlainEffect::Indicate { row, hash } => self.indicate(node, row, hash, cause),
-            PlainEffect::Arm { row, hash, span } => self.arm(node, row, hash, span, cause),
-            PlainEffect::Disarm { row, hash } => self.disarm(node, row, hash, cause),
-            PlainEffect::Mark(name) => self.mark(node, name, cause),
-            PlainEffect::Level(name, value) => {
-                let now = self.schedule.now();
-                if let Some(levels) = self.journal.levels() {
-                    levels.set(name, node, value, (now, Some(cause.event)));
+            ErasedEffect::Send(transmission) => self.transmit(node, &transmission, cause),
+            ErasedEffect::Indicate { slot, hash } => self.indicate(node, slot, hash, cause),
+            ErasedEffect::Arm {
+                slot,
+                hash,
+                duration,
+            } => self.arm_timer(node, slot, hash, duration, cause),
+            ErasedEffect::Disarm { slot, hash } => self.disarm_timer(node, slot, hash, cause),
+            ErasedEffect::Mark(name) => self.mark(node, name, cause),
+            ErasedEffect::Gauge(name, value) => {
+                let now = self.scheduler.now();
+                if let Some(gauges) = self.event_log.gauges() {
+                    gauges.set(name, node, value, (now, Some(cause.event)));
                 }
                 return Ok(());
             }
-            PlainEffect::Persist { row, hash } => match self.write(node, row, hash, cause) {
-                Written::Durable => self.durable(node, row, cause),
-                Written::At(at) => return Err(at),
-                Written::Never => (),
+            ErasedEffect::Persist { slot, hash } => match self.write(node, slot, hash, cause) {
+                WriteStatus::Durable => self.complete_write(node, slot, cause),
+                WriteStatus::DurableAt(at) => return Err(at),
+                WriteStatus::Failed => (),
             },
         }
         self.count_effect(node, cause);
         Ok(())
     }
 
-    fn indicate(&mut self, node: NodeId, row: u32, hash: u64, cause: Cause) {
-        let counters = self.journal.counters_mut();
+    fn indicate(&mut self, node: NodeId, slot: u32, hash: u64, cause: EventCause) {
+        let counters = self.event_log.counters_mut();
         counters.indications += 1;
         counters.depth = counters.depth.max(cause.depth);
         let event = self.event(EventKind::Deliver, node, hash);
-        let said = Value::Indication(row);
-        self.note(event, cause.event, node, |text| What::Deliver(text(said)));
-        self.observe(event, PlainFact::Indicated(node, row));
-        if let Some(live) = &mut self.live {
-            live.did(Output::Said(node, self.cluster.value(said).encode()));
+        let indication = ValueRef::Indication(slot);
+        self.trace_event(event, cause.event, node, |text| {
+            TraceEventKind::Deliver(text(indication))
+        });
+        self.observe(event, ErasedObservation::Indicated(node, slot));
+        if let Some(real_time) = &mut self.real_time {
+            real_time.push_output(Output::Said(node, self.cluster.value(indication).encode()));
         }
-        self.cluster.free(said);
+        self.cluster.free(indication);
     }
 
-    fn arm(&mut self, node: NodeId, row: u32, hash: u64, span: Span, cause: Cause) {
-        // The digest of the pair of name and span.
-        let mut pair = Fold::resume(hash);
-        pair.word(span.as_nanos());
-        let event = self.event(EventKind::Arm, node, pair.digest());
-        self.note(event, cause.event, node, |text| {
-            What::Arm(text(Value::Timer(row)), span)
+    fn arm_timer(
+        &mut self,
+        node: NodeId,
+        slot: u32,
+        hash: u64,
+        duration: SimDuration,
+        cause: EventCause,
+    ) {
+        // Hash the timer name together with the duration.
+        let mut pair = StableHasher::resume(hash);
+        pair.write_word(duration.as_nanos());
+        let event = self.event(EventKind::Arm, node, pair.finish());
+        self.trace_event(event, cause.event, node, |text| {
+            TraceEventKind::Arm(text(ValueRef::Timer(slot)), duration)
         });
-        let at = if self.processes.has(node, Impairments::CLOCK) {
-            self.by_its_clock(node, span, event)
+        let at = if self.processes.has(node, NodeFlags::CLOCK) {
+            self.local_timer_deadline(node, duration, event)
         } else {
-            self.schedule.now().after(span)
+            self.scheduler.now().after(duration)
         };
         let at = match &self.expiries {
             None => Some(at),
             Some(expiries) => {
-                let name = self.cluster.value(Value::Timer(row)).to_string();
-                expiries.next(node, &name, at)
+                let name = self.cluster.value(ValueRef::Timer(slot)).to_string();
+                expiries.next_expiry(node, &name, at)
             }
         };
         let armed = ArmedTimer {
@@ -197,33 +211,33 @@ impl AnyEngine<'_> {
             depth: cause.depth,
         };
         let (cluster, nodes) = (&self.cluster, self.processes.len());
-        let is_same = |other| cluster.is_same_timer(row, other);
-        self.timers.arm((node, nodes), row, armed, is_same);
-        // One that never runs out waits, too: its name lies there until it is stopped.
+        let is_same = |other| cluster.is_same_timer(slot, other);
+        self.timers.arm((node, nodes), slot, armed, is_same);
+        // A timer that never fires is queued as well, because the queue entry keeps its slot allocated.
         let at = at.unwrap_or(SimTime::from_nanos(u64::MAX));
-        self.schedule.push(at, node, Due::Timer(row));
+        self.scheduler.push(at, node, ScheduledEvent::Timer(slot));
     }
 
-    fn disarm(&mut self, node: NodeId, row: u32, hash: u64, cause: Cause) {
+    fn disarm_timer(&mut self, node: NodeId, slot: u32, hash: u64, cause: EventCause) {
         let cluster = &self.cluster;
-        let is_same = |other| cluster.is_same_timer(row, other);
+        let is_same = |other| cluster.is_same_timer(slot, other);
         if self.timers.disarm(node, hash, is_same) {
             let event = self.event(EventKind::Disarm, node, hash);
-            self.note(event, cause.event, node, |text| {
-                What::Disarm(text(Value::Timer(row)))
+            self.trace_event(event, cause.event, node, |text| {
+                TraceEventKind::Disarm(text(ValueRef::Timer(slot)))
             });
         }
-        self.cluster.free(Value::Timer(row));
+        self.cluster.free(ValueRef::Timer(slot));
     }
 
-    fn mark(&mut self, node: NodeId, name: &'static str, cause: Cause) {
+    fn mark(&mut self, node: NodeId, name: &'static str, cause: EventCause) {
         let event = self.event(EventKind::Mark, node, digest(name).hash);
-        if let Some(recorder) = self.journal.recorder() {
+        if let Some(recorder) = self.event_log.recorder() {
             let text = recorder.summary(name);
-            self.note(event, cause.event, node, |_| What::Mark(text));
+            self.trace_event(event, cause.event, node, |_| TraceEventKind::Mark(text));
         }
         let first = self.moment(event);
-        self.journal.mark(name, node, first);
+        self.event_log.count_mark(name, node, first);
         self.count_mark(node, name, event);
     }
 }

@@ -1,8 +1,11 @@
-//! The simulator: runs the same node program in every process of a cluster, in virtual time, from a seed.
+//! A deterministic discrete-event simulator. It runs one protocol on every node of a cluster, in virtual time, from a
+//! seed.
 //!
-//! [`Sim`] hosts the nodes; [`Setup`] says what network, faults and limits they live with; [`Outcome`] is what came of
-//! it. Read `run.rs` for the loop, `engine.rs` for what each event means, `interpret.rs` for what a handler's effects do, `wire/` for
-//! the way of a message, `schedule/` for the order of events.
+//! [`Sim`] hosts the nodes, [`Setup`] configures the network, the faults and the limits, and [`SimOutcome`] holds the
+//! results.
+//!
+//! The event loop is in `run.rs`, event dispatch in `engine.rs`, effect execution in `interpret.rs`, the network model
+//! in `net/`, and the event queue in `schedule/`.
 //!
 //! ```
 //! use std::fmt;
@@ -10,23 +13,23 @@
 //! use sim_core::kernel::prelude::*;
 //! use sim_core::sim::{Setup, Sim};
 //!
-//! /// What the processes send each other.
+//! /// The messages that the nodes exchange.
 //! #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 //! enum Message { Ping, Pong }
 //!
-//! /// The summary that a trace prints.
+//! /// The summary that appears in traces.
 //! impl fmt::Display for Message {
 //!     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
 //!         f.write_str(match self { Message::Ping => "Ping", Message::Pong => "Pong" })
 //!     }
 //! }
 //!
-//! /// The port on top: ask for a ping of everybody, hear who answered.
+//! /// The top-level port. A request starts a roll call, and each indication reports the number of replies so far.
 //! #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 //! struct Roll;
 //! impl Port for Roll { type Request = u8; type Indication = u32; }
 //!
-//! /// Calls the roll: pings the others and counts who answers.
+//! /// Pings all other nodes and counts their replies.
 //! #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 //! struct RollCall { present: u32 }
 //!
@@ -50,56 +53,59 @@
 //! }
 //!
 //! let mut sim = Sim::new(Setup::new(3, 42), |_| RollCall { present: 0 });
-//! sim.request(Span::from_millis(1), NodeId(0), 0);
+//! sim.request(SimDuration::from_millis(1), NodeId(0), 0);
 //! let outcome = sim.run();
 //! assert_eq!(sim.node(NodeId(0)).present, 2);
 //! assert_eq!((outcome.counters.messages, outcome.counters.indications), (4, 2));
 //! ```
 
 mod activity;
+mod checkers;
 mod cluster;
 mod engine;
+mod event_log;
 mod expiries;
 mod faults;
 mod footprint;
+mod gauges;
+mod idle;
 mod inspection;
 mod interpret;
-mod journal;
-mod judge;
-mod levels;
-mod live;
-mod lull;
+mod net;
 mod outcome;
 mod processes;
-mod programs;
 mod ramp;
-mod rows;
+mod real_time;
 mod run;
 mod schedule;
 mod setup;
 mod simulation;
+mod slab;
 mod state;
 mod timers;
-mod wire;
+mod typed_cluster;
 mod workload;
 
 pub use activity::{Activity, CurrentActivity};
 pub use engine::{AnyEngine, Engine};
-pub use expiries::Expiries;
-pub use faults::fault::{Action, Cut, DiskFault, Fault, Lasting, Nodes, Trigger};
-pub use footprint::BYTES_PROCESS;
-pub use levels::Level;
-pub use live::{Life, Output, Packet, Part, Refused};
+pub use expiries::ScriptedExpiries;
+pub use faults::fault::{
+    Action, DiskFault, Fault, FaultDuration, NetworkPartition, NodeBitSet, Trigger,
+};
+pub use footprint::BYTES_PER_NODE;
+pub use gauges::GaugeStats;
+pub use net::link_trace::{LinkSample, LinkTrace, LinkTraceError};
+pub use net::model::{
+    Bandwidth, ChannelFaultNumbers, ChannelModel, ChannelOverride, DelayedMessages, Distances,
+    Loss, NetworkModel, PartialSynchrony, RecordedChannel,
+};
+pub use net::script::MessageScript;
 pub use outcome::{
-    Copies, Counters, Ended, FaultCount, Kinds, MarkCount, Outcome, Reading, Repair, Verdict,
+    Counters, FaultCount, FaultRepair, KindCounts, MarkCount, MessageCount, MetricsSnapshot,
+    PropertyVerdict, SimOutcome, StopReason,
 };
 pub use ramp::Ramp;
-pub use schedule::queue::{Entry, Queue};
-pub use setup::{Every, Job, Limits, Repeat, Setup};
+pub use real_time::{BootState, InputError, InstanceConfig, Output, Packet};
+pub use schedule::queue::{EventQueue, QueueEntry};
+pub use setup::{Interarrival, Job, Limits, Repeat, Setup};
 pub use simulation::Sim;
-pub use wire::conditions::{Condition, Conditions, NoRecording};
-pub use wire::deliveries::SingleCopies;
-pub use wire::network::{
-    Bandwidth, Between, ChannelModel, ChannelNumbers, Distances, Late, Loss, MeasuredChannel,
-    Network, Stabilisation,
-};

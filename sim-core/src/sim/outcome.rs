@@ -1,4 +1,4 @@
-//! What came of a run.
+//! The results of a run.
 
 use std::collections::BTreeMap;
 
@@ -6,97 +6,98 @@ use serde::{Deserialize, Serialize};
 
 use crate::kernel::id::NodeId;
 use crate::kernel::port::Port;
-use crate::kernel::property::{Disruptions, End, Finding, Measure, Moment, Property};
-use crate::kernel::time::{SimTime, Span};
+use crate::kernel::property::{CheckResult, Disruptions, Measurement, Moment, Property, RunEnd};
+use crate::kernel::time::{SimDuration, SimTime};
 use crate::trace::Trace;
 
-use super::levels::Level;
+use super::gauges::GaugeStats;
 
-/// Why a run ended.
+/// The reason that a run stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Ended {
-    /// Nothing was in flight, armed or planned any more.
+pub enum StopReason {
+    /// No messages, timers or other events were pending.
     Quiescent,
-    /// Virtual time was up.
+    /// The virtual time limit was reached.
     Time,
-    /// The budget of events was used up.
+    /// The event limit was reached.
     Events,
-    /// What was in flight and the states of processes took more than the budget of memory allows.
+    /// Messages in flight and node states exceeded the memory limit.
     Memory,
     /// The protocol panicked.
     Panicked,
 }
 
-/// What was counted. One *message* is one copy to another process.
+/// Counters of a run. A multicast counts as one message per receiver other than the sender.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// Copies sent to other processes. Copies that the network makes are not among them.
+    /// Messages sent to other nodes, excluding duplicates created by the network.
     pub messages: u64,
-    /// The same by the kind of message, and with copies to oneself.
-    pub kinds: Kinds,
-    /// The same with the copies that processes sent to themselves.
+    /// Message counts by kind, with and without self-addressed messages.
+    pub kinds: KindCounts,
+    /// Messages sent, including those that a node sent to itself.
     pub messages_with_self: u64,
-    /// Copies to other processes that the protocol handed to its links. What these send again, acknowledge or pass on does not count.
+    /// Messages to other nodes that the protocol passed to its link layer. Excludes the link layer's retransmissions,
+    /// acknowledgments and forwarded messages.
     pub sends: u64,
-    /// Bytes of those messages in the canonical encoding.
+    /// Total size of the messages sent to other nodes, in bytes of the canonical encoding.
     pub bytes: u64,
-    /// Messages from other processes that were received; a copy made by the network counts again.
+    /// Messages received from other nodes, including duplicates.
     pub received: u64,
-    /// Messages that the network lost by chance.
+    /// Messages dropped by random loss.
     pub lost: u64,
-    /// Messages that a checksum found to be corrupted, or that were so much so that they could not be read.
+    /// Corrupted messages that failed the checksum or could not be decoded.
     pub corrupted: u64,
-    /// Messages that found the queue of their channel full.
+    /// Messages dropped because the channel's queue was full.
     pub overflowed: u64,
-    /// Messages lost in a partition.
+    /// Messages dropped by a partition.
     pub cut: u64,
-    /// Messages that waited for a partition to heal.
+    /// Messages buffered until a partition healed.
     pub held: u64,
-    /// Messages that a process omitted to send or to receive.
+    /// Messages dropped by send or receive omission faults.
     pub omitted: u64,
-    /// Messages in another's name, over links that are assumed to be authenticated.
+    /// Messages with a forged sender that an authenticated link rejected.
     pub refused: u64,
-    /// Messages to a process that is no neighbour.
+    /// Messages addressed to a node that is not a neighbor.
     pub no_channel: u64,
-    /// Messages that arrived at a process that was down.
+    /// Messages that arrived at a node that was down.
     pub to_crashed: u64,
-    /// Second copies that the network made.
+    /// Duplicates created by the network.
     pub duplicated: u64,
-    /// Frames put on the medium: on a bus a group send is one, elsewhere it is one a message.
+    /// Frames transmitted. On a shared medium, a multicast is one frame. Otherwise each message is one frame.
     pub frames: u64,
     /// Writes to stable storage that became durable.
     pub writes: u64,
-    /// Processes that recovered from a crash.
+    /// Restarts after a crash.
     pub recoveries: u64,
-    /// What the workload asked of processes that were up.
+    /// Workload requests delivered to running nodes.
     pub requests: u64,
-    /// What it wanted to ask of processes that were down.
+    /// Workload requests skipped because the node was down.
     pub requests_to_crashed: u64,
-    /// What processes said through their uppermost port.
+    /// Indications emitted on the top-level port.
     pub indications: u64,
-    /// Timers that ran out.
+    /// Timers that fired.
     pub timers: u64,
-    /// Longest chain of network messages that led to an indication. Equals the *steps* of the books if every message takes
-    /// equally long.
+    /// Longest causal chain of network messages that led to an indication. If all messages have the same delay, this
+    /// equals the number of *communication steps* in the textbooks.
     pub depth: u32,
-    /// Most entries that were pending at once.
+    /// Peak number of pending events.
     pub pending_max: u64,
 }
 
 impl Counters {
-    /// Adds what another part of the same run counted.
+    /// Adds the counters of another engine instance of the same run.
     pub fn add(&mut self, other: &Counters) {
         self.combine(other, |own, other| own + other);
         self.depth = self.depth.max(other.depth);
         self.pending_max = self.pending_max.max(other.pending_max);
     }
 
-    /// Leaves what was counted since `earlier`, when the same run had counted that. Greatest values stay.
+    /// Subtracts an earlier snapshot of the same counters. The maxima `depth` and `pending_max` are unchanged.
     pub fn subtract(&mut self, earlier: &Counters) {
         self.combine(earlier, |own, earlier| own - earlier);
     }
 
-    fn combine(&mut self, other: &Counters, both: fn(u64, u64) -> u64) {
+    fn combine(&mut self, other: &Counters, op: fn(u64, u64) -> u64) {
         let Counters {
             messages,
             kinds,
@@ -125,7 +126,7 @@ impl Counters {
             pending_max: _,
         } = other;
         for (kind, copies) in kinds.iter() {
-            self.kinds.combine(kind, copies, both);
+            self.kinds.combine(kind, copies, op);
         }
         for (own, other) in [
             (&mut self.messages, messages),
@@ -151,208 +152,208 @@ impl Counters {
             (&mut self.indications, indications),
             (&mut self.timers, timers),
         ] {
-            *own = both(*own, *other);
+            *own = op(*own, *other);
         }
     }
 }
 
-/// Messages of one kind.
+/// The number of messages of one kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Copies {
-    /// To other processes.
+pub struct MessageCount {
+    /// Messages to other nodes.
     pub net: u64,
-    /// The same with those to oneself.
+    /// All messages, including those that a node sent to itself.
     pub with_self: u64,
 }
 
-impl Copies {
-    const fn add(&mut self, more: Copies) {
+impl MessageCount {
+    const fn add(&mut self, more: MessageCount) {
         self.net += more.net;
         self.with_self += more.with_self;
     }
 }
 
-/// Messages by their kind (see [`Digest::kind`](crate::kernel::canonical::Digest::kind)).
+/// Message counts by kind. See [`Digest::kind`](crate::kernel::canonical::Digest::kind).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Kinds {
-    /// Sorted by name. There are few, and a name nearly always is the very one that was counted before.
-    counts: Vec<(&'static str, Copies)>,
+pub struct KindCounts {
+    /// Sorted by name. There are few kinds, and a lookup nearly always succeeds by pointer equality.
+    counts: Vec<(&'static str, MessageCount)>,
 }
 
-impl Kinds {
-    /// Counts more of a kind. What has no name is not counted.
+impl KindCounts {
+    /// Adds to the count of a kind. An empty kind is ignored.
     #[inline]
-    pub fn add(&mut self, kind: &'static str, more: Copies) {
+    pub fn add(&mut self, kind: &'static str, more: MessageCount) {
         match self
             .counts
             .iter_mut()
             .find(|(known, _)| std::ptr::eq(*known, kind))
         {
-            Some((_, so_far)) => so_far.add(more),
+            Some((_, count)) => count.add(more),
             None => self.add_by_name(kind, more),
         }
     }
 
     #[cold]
-    fn add_by_name(&mut self, kind: &'static str, more: Copies) {
+    fn add_by_name(&mut self, kind: &'static str, more: MessageCount) {
         if kind.is_empty() {
             return;
         }
         match self.counts.binary_search_by_key(&kind, |(known, _)| known) {
-            Ok(place) => self.counts[place].1.add(more),
-            Err(place) => self.counts.insert(place, (kind, more)),
+            Ok(index) => self.counts[index].1.add(more),
+            Err(index) => self.counts.insert(index, (kind, more)),
         }
     }
 
-    fn combine(&mut self, kind: &'static str, other: Copies, both: fn(u64, u64) -> u64) {
-        self.add(kind, Copies::default());
+    fn combine(&mut self, kind: &'static str, other: MessageCount, op: fn(u64, u64) -> u64) {
+        self.add(kind, MessageCount::default());
         if let Some((_, own)) = self.counts.iter_mut().find(|(known, _)| *known == kind) {
-            own.net = both(own.net, other.net);
-            own.with_self = both(own.with_self, other.with_self);
+            own.net = op(own.net, other.net);
+            own.with_self = op(own.with_self, other.with_self);
         }
     }
 
-    /// How many there were of a kind.
+    /// Returns the count of a kind, or zero if it never occurred.
     #[must_use]
-    pub fn of(&self, kind: &str) -> Copies {
+    pub fn get(&self, kind: &str) -> MessageCount {
         let found = self.counts.iter().find(|(known, _)| *known == kind);
-        found.map_or(Copies::default(), |(_, copies)| *copies)
+        found.map_or(MessageCount::default(), |(_, copies)| *copies)
     }
 
-    /// All kinds, in the order of their names.
-    pub fn iter(&self) -> impl Iterator<Item = (&'static str, Copies)> + '_ {
+    /// Iterates over all kinds, sorted by name.
+    pub fn iter(&self) -> impl Iterator<Item = (&'static str, MessageCount)> + '_ {
         self.counts.iter().copied()
     }
 }
 
-/// How often a fault had an effect.
+/// Statistics on the effects of one fault.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FaultCount {
-    /// So often.
+    /// Number of times that the fault had an effect.
     pub fired: u64,
-    /// The first time.
+    /// The first event in which it had an effect.
     pub first: Option<Moment>,
 }
 
-/// How often a mark was left.
+/// Statistics on the occurrences of one mark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MarkCount {
-    /// So often.
+    /// Number of times that the mark was emitted.
     pub count: u64,
-    /// The first time.
+    /// The first occurrence.
     pub first: Moment,
-    /// Where, the first time.
+    /// The node of the first occurrence.
     pub node: NodeId,
 }
 
 /// The verdict on one property.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Verdict {
-    /// What was found.
-    pub finding: Finding,
-    /// When it was broken, if that was seen while the run went on.
-    pub broken: Option<Moment>,
-    /// Of a promise that was kept after trouble: how long it took since that was over, to a microsecond. None if nothing was owed
-    /// by then.
-    pub took: Option<Span>,
+pub struct PropertyVerdict {
+    /// Result of the check.
+    pub result: CheckResult,
+    /// The event at which the property was violated, if the violation was detected during the run.
+    pub violated_at: Option<Moment>,
+    /// For a property that held despite faults, the time from the last repair until its obligations were met, to the
+    /// microsecond. `None` if no obligation was waiting for the repair.
+    pub recovery_time: Option<SimDuration>,
 }
 
-impl Verdict {
-    /// What a property that nothing has broken says in the end.
-    pub fn of<P: Port>(property: &mut dyn Property<P>, end: &End) -> Verdict {
-        let finding = property.finish(end);
-        let is_owed = end.within > Span::ZERO && end.within < Span::MAX;
-        let is_told = is_owed && end.disruptions != Disruptions::new();
-        let held = is_told && matches!(finding, Finding::Held(_));
-        Verdict {
-            took: held.then(|| shortest(property, end)).flatten(),
-            finding,
-            broken: None,
+impl PropertyVerdict {
+    /// Computes the final verdict of a property that was not violated during the run.
+    pub fn from_property<P: Port>(property: &mut dyn Property<P>, end: &RunEnd) -> PropertyVerdict {
+        let result = property.finish(end);
+        let has_deadline = end.within > SimDuration::ZERO && end.within < SimDuration::MAX;
+        let was_disrupted = has_deadline && end.disruptions != Disruptions::new();
+        let held = was_disrupted && matches!(result, CheckResult::Held(_));
+        PropertyVerdict {
+            recovery_time: held.then(|| recovery_time(property, end)).flatten(),
+            result,
+            violated_at: None,
         }
     }
 }
 
-/// The shortest time after the last repair within which the promise would have been kept, above zero; `None` if what took longest was
-/// owed only later.
-fn shortest<P: Port>(property: &dyn Property<P>, end: &End) -> Option<Span> {
-    let holds = |within: u64, earlier: Span| {
-        let within = Span::from_micros(within);
-        let finding = property.fork().finish(&End {
+/// Finds by binary search the smallest positive time bound after the last repair with which the property holds. Returns
+/// `None` if the slowest obligation arose only after the repair.
+fn recovery_time<P: Port>(property: &dyn Property<P>, end: &RunEnd) -> Option<SimDuration> {
+    let holds = |within: u64, earlier: SimDuration| {
+        let within = SimDuration::from_micros(within);
+        let result = property.fork().finish(&RunEnd {
             within,
             disruptions: end.disruptions.clone().shortened_by(earlier),
             ..end.clone()
         });
-        matches!(finding, Finding::Held(_))
+        matches!(result, CheckResult::Held(_))
     };
     let (mut low, mut high) = (0, end.within.as_nanos().div_ceil(1_000));
     while low < high {
         let middle = low.midpoint(high);
-        if holds(middle, Span::ZERO) {
+        if holds(middle, SimDuration::ZERO) {
             high = middle;
         } else {
             low = middle + 1;
         }
     }
-    // If the repair had come a microsecond earlier, would this have taken longer? Then it was the repair that was waited for.
-    let is_due_to_repair = high > 0 && !holds(high, Span::from_micros(1));
-    is_due_to_repair.then_some(Span::from_micros(high))
+    // The bound depends on the repair if it no longer suffices when the repair is one microsecond earlier.
+    let is_due_to_repair = high > 0 && !holds(high, SimDuration::from_micros(1));
+    is_due_to_repair.then_some(SimDuration::from_micros(high))
 }
 
-/// The end of the last trouble.
+/// The end of the last fault or unstable period.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Repair {
-    /// When it was over.
+pub struct FaultRepair {
+    /// Time of the repair.
     pub at: SimTime,
-    /// The number of its fault; none of the time before the global stabilisation time.
+    /// Number of the fault that ended, or `None` if the repair is the global stabilization time.
     pub fault: Option<u32>,
 }
 
-/// What has been counted and measured up to some moment of a run that goes on.
+/// Counters and metrics at one point during a run.
 #[derive(Clone, Debug)]
-pub struct Reading {
-    /// The moment: all that was due until then has happened.
+pub struct MetricsSnapshot {
+    /// Time of the snapshot. All events up to this time have been processed.
     pub at: SimTime,
-    /// How many events there were.
+    /// Number of events so far.
     pub events: u64,
-    /// What was counted.
+    /// Cumulative counters.
     pub counters: Counters,
-    /// How many copies of messages have yet to arrive.
+    /// Number of message copies in flight.
     pub in_flight: u64,
-    /// Quantities that rise and fall, since the reading before.
-    pub levels: Vec<(&'static str, Level)>,
-    /// What was measured at the port.
-    pub measures: Vec<Measure>,
+    /// Gauge statistics since the previous snapshot.
+    pub gauges: Vec<(&'static str, GaugeStats)>,
+    /// Metrics collected at the top-level port.
+    pub measures: Vec<Measurement>,
 }
 
-/// What came of a run.
+/// The results of a simulation run.
 #[derive(Clone, Debug)]
-pub struct Outcome {
-    /// Why it ended.
-    pub ended: Ended,
-    /// Virtual time of its last event, or the limit that ended it.
+pub struct SimOutcome {
+    /// Reason that the run stopped.
+    pub stop_reason: StopReason,
+    /// Virtual time of the last event, or the time limit if that stopped the run.
     pub at: SimTime,
-    /// How many events it had, as numbered in the trace.
+    /// Number of events, as numbered in the trace.
     pub events: u64,
-    /// 64 bits over all its events.
+    /// A 64-bit hash of all events.
     pub fingerprint: u64,
-    /// What was counted.
+    /// Final counters.
     pub counters: Counters,
-    /// Marks by name.
+    /// Mark statistics, by name.
     pub marks: BTreeMap<&'static str, MarkCount>,
-    /// Faults by number.
+    /// Fault statistics, indexed by fault number.
     pub faults: Vec<FaultCount>,
     /// Verdicts on the properties, in the order in which they were added.
-    pub verdicts: Vec<Verdict>,
-    /// How many copies of messages had yet to arrive.
+    pub verdicts: Vec<PropertyVerdict>,
+    /// Number of message copies still in flight.
     pub in_flight: u64,
-    /// Quantities that rise and fall, since the last [`Reading`].
-    pub levels: Vec<(&'static str, Level)>,
-    /// The end of the last trouble, if there was any that ended.
-    pub last_repair: Option<Repair>,
-    /// Who had crashed and not recovered in the end, and when.
+    /// Gauge statistics since the last [`MetricsSnapshot`].
+    pub gauges: Vec<(&'static str, GaugeStats)>,
+    /// The last repair, if any fault or unstable period ended.
+    pub last_repair: Option<FaultRepair>,
+    /// Nodes that crashed and did not recover, each with its crash event.
     pub crashed: BTreeMap<NodeId, Moment>,
-    /// Accounted bytes of the states of all processes and of the overlay, when they were last looked at.
-    pub state: u64,
+    /// Accounted size in bytes of all node states and the overlay at the last measurement.
+    pub state_bytes: u64,
     /// The trace, if one was recorded.
     pub trace: Option<Trace>,
 }

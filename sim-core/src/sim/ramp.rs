@@ -1,65 +1,67 @@
-//! A load that rises or falls steadily, as that of a load test does.
+//! A request rate that ramps linearly up or down, as in a load test.
 //!
-//! Requests are planned on a clock of their own, on which they come as often as ever, and which goes faster and faster: the time
-//! change of a point process. So a Poisson process stays one, with a rate that grows.
+//! The ramp is a time change of the arrival process. Requests arrive at a constant rate in *operational time*, which
+//! runs faster or slower than virtual time. A Poisson process therefore becomes a nonhomogeneous Poisson process.
 
-use crate::kernel::time::Span;
+use crate::kernel::time::SimDuration;
 
-/// Requests become so many times as frequent, steadily, within some time, and stay so.
+/// A linear change of the request rate. The rate stays constant after the ramp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ramp {
-    /// So many thousandths of the rate at the beginning come at the end.
+    /// Final rate, in thousandths of the initial rate.
     pub permille: u32,
-    /// How long that takes, above zero.
-    pub over: Span,
+    /// Duration of the ramp. Must be greater than zero.
+    pub over: SimDuration,
 }
 
 impl Ramp {
-    /// When the next request comes, in ns since the load began, after one that came at `last`; `gap` is the time between them as it
-    /// would be without a ramp.
-    pub(super) fn next(&self, last: u64, gap: Span) -> u64 {
-        let next = self.when(self.passed(float(last)) + float(gap.as_nanos()));
-        // However fast they come, time passes.
-        next.max(last.saturating_add(u64::from(gap > Span::ZERO)))
+    /// Returns the time of the request that follows the one at `last`, both in nanoseconds since the start of the load.
+    /// `gap` is the interarrival time without the ramp.
+    pub(super) fn next_arrival(&self, last: u64, gap: SimDuration) -> u64 {
+        let next =
+            self.to_virtual_time(self.to_operational_time(float(last)) + float(gap.as_nanos()));
+        // Time must advance, however high the rate is.
+        next.max(last.saturating_add(u64::from(gap > SimDuration::ZERO)))
     }
 
-    /// How many times the initial rate there is at the end of the ramp, and how long the ramp takes.
-    fn ends(&self) -> (f64, f64) {
+    /// Returns the ratio of the final rate to the initial rate, and the duration of the ramp in nanoseconds.
+    fn factor_and_duration(&self) -> (f64, f64) {
         let factor = f64::from(self.permille) / 1e3;
         (factor, float(self.over.as_nanos()))
     }
 
-    /// What the clock of the requests shows at a time: the integral of its rate, which goes from 1 to the factor.
-    fn passed(&self, time: f64) -> f64 {
-        let (factor, over) = self.ends();
+    /// Converts virtual time to operational time by integrating the relative rate, which goes from 1 to the final
+    /// factor.
+    fn to_operational_time(&self, time: f64) -> f64 {
+        let (factor, over) = self.factor_and_duration();
         let rising = time.min(over);
         rising + (factor - 1.0) * rising * rising / (2.0 * over) + (time - rising) * factor
     }
 
-    /// When it shows that, in whole ns; never, if the load has come to nothing before.
-    fn when(&self, shown: f64) -> u64 {
-        let (factor, over) = self.ends();
-        let at_the_end = over * (1.0 + factor) / 2.0;
-        let time = if shown <= at_the_end {
-            // The root of the integral above, in the form that loses no digits where the ramp is flat.
-            let root = 1.0 + 2.0 * (factor - 1.0) * shown / over;
-            2.0 * shown / (1.0 + root.max(0.0).sqrt())
+    /// Converts operational time to virtual time in nanoseconds. Returns `u64::MAX` if the rate drops to zero first.
+    fn to_virtual_time(&self, operational: f64) -> u64 {
+        let (factor, over) = self.factor_and_duration();
+        let ramp_end = over * (1.0 + factor) / 2.0;
+        let time = if operational <= ramp_end {
+            // Invert the integral with the form of the quadratic formula that is numerically stable for a flat ramp.
+            let root = 1.0 + 2.0 * (factor - 1.0) * operational / over;
+            2.0 * operational / (1.0 + root.max(0.0).sqrt())
         } else {
-            over + (shown - at_the_end) / factor
+            over + (operational - ramp_end) / factor
         };
         #[expect(
             clippy::cast_possible_truncation,
             clippy::cast_sign_loss,
-            reason = "what is too large becomes the end of all time"
+            reason = "the cast saturates at u64::MAX, which means never"
         )]
-        let whole = time.round() as u64;
-        whole
+        let nanos = time.round() as u64;
+        nanos
     }
 }
 
 #[expect(
     clippy::cast_precision_loss,
-    reason = "half a nanosecond in a hundred days"
+    reason = "the error is half a nanosecond per hundred days"
 )]
 const fn float(ns: u64) -> f64 {
     ns as f64
@@ -71,46 +73,46 @@ mod tests {
 
     const SECOND: u64 = 1_000_000_000;
 
-    /// When requests come that would come every 10 ms, in the first `seconds`.
+    /// Returns the arrival times in the first `seconds` for a base period of 10 ms.
     fn requests(permille: u32, seconds: u64) -> Vec<u64> {
-        let over = Span::from_millis(10_000);
+        let over = SimDuration::from_millis(10_000);
         let ramp = Ramp { permille, over };
-        let next = |last: &u64| Some(ramp.next(*last, Span::from_millis(10)));
-        let all = std::iter::successors(Some(0), next);
-        all.take_while(|at| *at < seconds * SECOND).collect()
+        let next = |last: &u64| Some(ramp.next_arrival(*last, SimDuration::from_millis(10)));
+        let arrivals = std::iter::successors(Some(0), next);
+        arrivals.take_while(|at| *at < seconds * SECOND).collect()
     }
 
-    fn within(all: &[u64], from: u64, to: u64) -> usize {
+    fn count_between(arrivals: &[u64], from: u64, to: u64) -> usize {
         let seconds = from * SECOND..to * SECOND;
-        all.iter().filter(|at| seconds.contains(at)).count()
+        arrivals.iter().filter(|at| seconds.contains(at)).count()
     }
 
-    /// From 100 to 900 requests a second, 500 on average, and 900 afterwards.
+    /// The rate grows from 100 to 900 requests per second (500 on average) and then stays at 900.
     #[test]
-    fn the_rate_grows_steadily_and_stays() {
-        let all = requests(9_000, 12);
-        assert!(within(&all, 0, 10).abs_diff(5_000) <= 1);
-        assert!(within(&all, 0, 1).abs_diff(140) <= 1);
-        assert!(within(&all, 9, 10).abs_diff(860) <= 1);
-        assert!(within(&all, 11, 12).abs_diff(900) <= 1);
-    }
-
-    #[test]
-    fn it_can_fall_and_end() {
-        let all = requests(0, 100);
-        assert!(within(&all, 0, 10).abs_diff(500) <= 1);
-        assert_eq!(within(&all, 10, 100), 0);
+    fn rate_grows_linearly_then_stays_constant() {
+        let arrivals = requests(9_000, 12);
+        assert!(count_between(&arrivals, 0, 10).abs_diff(5_000) <= 1);
+        assert!(count_between(&arrivals, 0, 1).abs_diff(140) <= 1);
+        assert!(count_between(&arrivals, 9, 10).abs_diff(860) <= 1);
+        assert!(count_between(&arrivals, 11, 12).abs_diff(900) <= 1);
     }
 
     #[test]
-    fn a_flat_one_changes_nothing() {
-        let all = requests(1_000, 20);
+    fn ramp_down_to_zero_stops_requests() {
+        let arrivals = requests(0, 100);
+        assert!(count_between(&arrivals, 0, 10).abs_diff(500) <= 1);
+        assert_eq!(count_between(&arrivals, 10, 100), 0);
+    }
+
+    #[test]
+    fn flat_ramp_keeps_the_period() {
+        let arrivals = requests(1_000, 20);
         assert!(
             (0..)
                 .step_by(10_000_000)
-                .zip(&all)
+                .zip(&arrivals)
                 .all(|(at, it)| at == *it)
         );
-        assert_eq!(all.len(), 2_000);
+        assert_eq!(arrivals.len(), 2_000);
     }
 }

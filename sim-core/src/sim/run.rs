@@ -1,264 +1,279 @@
-//! A run from its beginning to its end: one event after the other, until nothing is left to happen, a limit is reached or somebody wants
-//! to look.
+//! The event loop. It processes events until the system is quiescent, a limit is reached or the caller's breakpoint is
+//! hit.
 
 use super::activity::Activity;
 use super::engine::{AnyEngine, node_id};
-use super::footprint::Sample;
-use super::interpret::Cause;
-use super::outcome::{Ended, Outcome};
-use super::schedule::Due;
+use super::footprint::SizeEstimator;
+use super::interpret::EventCause;
+use super::outcome::{SimOutcome, StopReason};
+use super::schedule::ScheduledEvent;
 use crate::kernel::id::NodeId;
 use crate::kernel::time::SimTime;
 
-/// Accounted bytes of one entry of the queue and of one timer: what they take on a 64-bit machine.
-const BYTES_ENTRY: u64 = 16;
-const BYTES_TIMER: u64 = 32;
-/// And of what waits for a process, for a heal, or of what a channel or a job remembers.
-const BYTES_WAITING: u64 = 32;
+/// Accounted sizes in bytes of a queue entry and a timer, as measured on a 64-bit machine.
+const BYTES_PER_ENTRY: u64 = 16;
+const BYTES_PER_TIMER: u64 = 32;
+/// Accounted size in bytes of a backlog entry, a message held by a partition, a channel state or a job counter.
+const BYTES_PER_BACKLOG_ITEM: u64 = 32;
 
 /// Number of events after which the state of processes and checkers is first measured again. Each later
 /// measurement follows after 25% more events.
-pub(super) const FIRST_LOOK: u64 = 1 << 17;
+pub(super) const FIRST_MEMORY_CHECK: u64 = 1 << 17;
 
-/// So many processes and messages fit into the fast part of any machine's memory.
-const FEW: usize = 10_000;
+/// Number of nodes and messages that fit in the CPU cache of any machine. Larger runs use prefetching.
+const PREFETCH_THRESHOLD: usize = 10_000;
 
-/// So many events are looked at ahead at most.
-const PREFETCHED: usize = 32;
+/// Maximum number of events to prefetch.
+const MAX_PREFETCH: usize = 32;
 
-/// Where a run pauses: before the first event beyond one of these.
+/// A point at which a run pauses. The run stops as soon as either bound is reached.
 #[derive(Clone, Copy, Debug)]
-struct Pause {
-    /// The number of an event.
+struct Breakpoint {
+    /// Pause once the event with this number has been processed.
     event: u64,
-    /// A time.
+    /// Pause before the first event after this time.
     at: SimTime,
 }
 
-/// How far a run has come.
+/// The lifecycle state of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Progress {
-    /// No process has been started.
+pub(super) enum RunState {
+    /// No node has booted yet.
     Ready,
-    /// Events happen.
+    /// Events are being processed.
     Running,
-    /// Nothing happens any more: why, and since when all was quiet, if it was.
-    Over(Ended, Option<SimTime>),
-    /// And its outcome has been told.
-    Told,
+    /// The run has stopped for the given reason. The time, if any, is when the system became idle.
+    Stopped(StopReason, Option<SimTime>),
+    /// The outcome has been returned.
+    Finished,
 }
 
 impl AnyEngine<'_> {
-    /// Runs until the system is quiet or a limit is reached, from the beginning or from where [`AnyEngine::run_to`] has stopped.
+    /// Runs until the system is quiescent or a limit is reached. Resumes the run if [`AnyEngine::run_to`] paused it.
     ///
     /// # Panics
-    /// If it has come to its end before, or if the protocol panics; then [`AnyEngine::panicked`] tells what had happened so far.
-    pub fn run(&mut self) -> Outcome {
+    /// Panics if the run has already returned its outcome, or if the protocol panics. In the latter case,
+    /// [`AnyEngine::outcome_after_panic`] returns the partial results.
+    pub fn run(&mut self) -> SimOutcome {
         while self.run_to(u64::MAX) {}
-        let Progress::Over(ended, quiet_since) = self.progress else {
-            unreachable!("it is over")
+        let RunState::Stopped(stop_reason, quiet_since) = self.progress else {
+            unreachable!("the run has stopped")
         };
-        self.progress = Progress::Told;
-        self.outcome(ended, quiet_since)
+        self.progress = RunState::Finished;
+        self.outcome(stop_reason, quiet_since)
     }
 
-    /// Runs until the event of this number has happened. The numbers of its last events may be a little higher: an event happens
-    /// whole, with all that its handler does. False if the run is over before.
+    /// Runs until the event with the given number has been processed. The run can overshoot slightly, because an event
+    /// and all effects of its handler are processed atomically. Returns `false` if the run stops first.
     ///
     /// # Panics
-    /// As [`AnyEngine::run`].
+    /// Panics in the same cases as [`AnyEngine::run`].
     pub fn run_to(&mut self, event: u64) -> bool {
         let at = SimTime::from_nanos(u64::MAX);
-        self.run_up_to(Pause { event, at })
+        self.run_to_breakpoint(Breakpoint { event, at })
     }
 
-    /// Runs until all has happened that is due up to this time. False if the run is over before.
+    /// Processes all events up to and including time `at`. Returns `false` if the run stops first.
     ///
     /// # Panics
-    /// As [`AnyEngine::run`].
+    /// Panics in the same cases as [`AnyEngine::run`].
     pub fn run_until(&mut self, at: SimTime) -> bool {
         let event = u64::MAX;
-        self.run_up_to(Pause { event, at })
+        self.run_to_breakpoint(Breakpoint { event, at })
     }
 
-    fn run_up_to(&mut self, pause: Pause) -> bool {
-        // If a handler panics, the run does not begin anew.
-        match std::mem::replace(&mut self.progress, Progress::Told) {
-            Progress::Ready => self.start_all(),
-            Progress::Running => (),
-            over @ Progress::Over(..) => {
-                self.progress = over;
+    fn run_to_breakpoint(&mut self, breakpoint: Breakpoint) -> bool {
+        // Mark the run as finished for now, so that it cannot be resumed if a handler panics.
+        match std::mem::replace(&mut self.progress, RunState::Finished) {
+            RunState::Ready => self.boot_all(),
+            RunState::Running => (),
+            stopped @ RunState::Stopped(..) => {
+                self.progress = stopped;
                 return false;
             }
-            Progress::Told => panic!("a simulation is run once"),
+            RunState::Finished => panic!("the simulation has already finished"),
         }
-        self.progress = match self.go_on(pause) {
-            Some((ended, quiet_since)) => Progress::Over(ended, quiet_since),
-            None => Progress::Running,
+        self.progress = match self.event_loop(breakpoint) {
+            Some((stop_reason, quiet_since)) => RunState::Stopped(stop_reason, quiet_since),
+            None => RunState::Running,
         };
-        self.progress == Progress::Running
+        self.progress == RunState::Running
     }
 
-    /// Starts all processes that are up, as long as their states take no more memory than they may.
-    fn start_all(&mut self) {
+    /// Boots all nodes that are up. Stops early if their states exceed the memory limit.
+    fn boot_all(&mut self) {
         self.activity.set(Activity::Engine);
         let nodes = self.processes.len();
-        self.look(self.cluster.built());
-        if self.cluster.built() < nodes || self.state > self.limits.memory {
+        self.measure_state_size(self.cluster.built_count());
+        if self.cluster.built_count() < nodes || self.state_bytes > self.limits.max_memory {
             return;
         }
-        self.begin_faults_from_the_start();
-        let (mut sample, overlay) = (Sample::default(), self.step.env.overlay.bytes());
-        for place in 0..nodes {
-            let node = node_id(place);
+        self.begin_initial_faults();
+        let (mut estimator, overlay) = (
+            SizeEstimator::default(),
+            self.step.env.overlay.memory_bytes(),
+        );
+        for index in 0..nodes {
+            let node = node_id(index);
             if self.processes.is_up(node) {
-                self.boot(node, Cause { event: 0, depth: 0 });
+                self.boot(node, EventCause { event: 0, depth: 0 });
             }
-            let is_known = sample.look(place, || self.cluster.state_bytes(node));
-            if is_known && overlay.saturating_add(sample.of(place + 1)) > self.limits.memory {
+            let is_sampled = estimator.sample(index, || self.cluster.state_bytes(node));
+            if is_sampled
+                && overlay.saturating_add(estimator.estimate(index + 1)) > self.limits.max_memory
+            {
                 break;
             }
         }
-        self.state = overlay.saturating_add(sample.of(nodes));
+        self.state_bytes = overlay.saturating_add(estimator.estimate(nodes));
     }
 
-    /// Takes one event after the other, until the run is over or pauses. Gives why it is over, and since when all was quiet, if it
-    /// was.
-    fn go_on(&mut self, pause: Pause) -> Option<(Ended, Option<SimTime>)> {
-        let end = SimTime::from_nanos(self.limits.at.as_nanos());
-        let last = end.min(pause.at).as_nanos();
-        if self.state > self.limits.memory {
-            return Some((Ended::Memory, None));
+    /// Processes events until the run stops or pauses. Returns `None` on a pause. Otherwise returns the stop reason
+    /// and, if the system is idle, the time at which it became idle.
+    fn event_loop(&mut self, breakpoint: Breakpoint) -> Option<(StopReason, Option<SimTime>)> {
+        let end = SimTime::from_nanos(self.limits.max_time.as_nanos());
+        let last = end.min(breakpoint.at).as_nanos();
+        if self.state_bytes > self.limits.max_memory {
+            return Some((StopReason::Memory, None));
         }
-        let most = pause.event.min(self.limits.events);
-        let mut stop = most.min(self.look_at);
+        let max_event = breakpoint.event.min(self.limits.max_events);
+        let mut stop = max_event.min(self.next_memory_check);
         loop {
-            if self.is_quiet() {
-                self.check_rows();
-                let quiet_since = Some(self.lull.since(self.schedule.now(), self.journal.events()));
-                if self.limits.when_quiescent {
-                    return Some((Ended::Quiescent, quiet_since));
+            if self.is_quiescent() {
+                self.check_slot_leaks();
+                let quiet_since = Some(
+                    self.idle_period
+                        .since(self.scheduler.now(), self.event_log.last_event()),
+                );
+                if self.limits.stop_when_quiescent {
+                    return Some((StopReason::Quiescent, quiet_since));
                 }
-                self.schedule.advance(end);
-                return Some((Ended::Time, quiet_since));
+                self.scheduler.advance(end);
+                return Some((StopReason::Time, quiet_since));
             }
-            if self.journal.events() >= stop {
-                if let Some(budget) = self.budget() {
-                    return Some((budget, None));
+            if self.event_log.last_event() >= stop {
+                if let Some(reason) = self.exceeded_limit() {
+                    return Some((reason, None));
                 }
-                if self.journal.events() < self.look_at {
+                if self.event_log.last_event() < self.next_memory_check {
                     return None;
                 }
-                self.look_at = self.journal.events() + self.journal.events() / 4;
-                self.look(self.processes.len());
-                self.state = self.state.saturating_add(self.cluster.checker_bytes());
-                stop = most.min(self.look_at);
+                self.next_memory_check =
+                    self.event_log.last_event() + self.event_log.last_event() / 4;
+                self.measure_state_size(self.processes.len());
+                self.state_bytes = self
+                    .state_bytes
+                    .saturating_add(self.cluster.checker_bytes());
+                stop = max_event.min(self.next_memory_check);
                 continue;
             }
-            if self.is_too_large() {
-                return Some((Ended::Memory, None));
+            if self.exceeds_memory_limit() {
+                return Some((StopReason::Memory, None));
             }
             self.activity.set(Activity::Queue);
-            if self.processes.len() + self.wire.rows() > FEW {
+            if self.processes.len() + self.net.slots() > PREFETCH_THRESHOLD {
                 self.prefetch();
             }
-            match self.schedule.next_at() {
+            match self.scheduler.next_at() {
                 Some(at) if at <= last => self.step(),
                 Some(_) if last < end.as_nanos() => return None,
                 _ => {
-                    self.schedule.advance(end);
-                    return Some((Ended::Time, None));
+                    self.scheduler.advance(end);
+                    return Some((StopReason::Time, None));
                 }
             }
         }
     }
 
-    /// Looks how much memory the states of processes take, if the others are like the first `built`.
-    fn look(&mut self, built: usize) {
-        let mut sample = Sample::default();
-        for place in 0..built {
-            sample.look(place, || self.cluster.state_bytes(node_id(place)));
+    /// Estimates the total size of the node states from the first `built` nodes.
+    fn measure_state_size(&mut self, built: usize) {
+        let mut estimator = SizeEstimator::default();
+        for index in 0..built {
+            estimator.sample(index, || self.cluster.state_bytes(node_id(index)));
         }
-        let overlay = self.step.env.overlay.bytes();
-        self.state = overlay.saturating_add(sample.of(self.processes.len()));
+        let overlay = self.step.env.overlay.memory_bytes();
+        self.state_bytes = overlay.saturating_add(estimator.estimate(self.processes.len()));
     }
 
-    /// Reads what the next events will need, before they need it. The memory of a large cluster is slow, but reads that do not
-    /// depend on each other go on at the same time.
+    /// Loads the data of the upcoming events into the CPU cache. A large cluster causes many cache misses, but the CPU
+    /// can overlap independent loads.
     #[inline]
     fn prefetch(&mut self) {
-        let mut next = [(NodeId(0), Due::Resume); PREFETCHED];
+        let mut next = [(NodeId(0), ScheduledEvent::Resume); MAX_PREFETCH];
         let mut count = 0;
-        for (next, upcoming) in next.iter_mut().zip(self.schedule.upcoming()) {
+        for (next, upcoming) in next.iter_mut().zip(self.scheduler.upcoming()) {
             *next = upcoming;
             count += 1;
         }
         if count > 0 {
-            // One short loop for each table: the processor looks ahead in these, too.
+            // One short loop per table lets the CPU issue the loads in parallel.
             let next = &next[..count];
-            let seen = self.wire.prefetch(next) ^ self.processes.prefetch(next);
-            // Else the reads would be taken for useless.
-            std::hint::black_box(seen ^ self.cluster.prefetch(next));
+            let checksum = self.net.prefetch(next) ^ self.processes.prefetch(next);
+            // Keep the compiler from removing the loads as dead code.
+            std::hint::black_box(checksum ^ self.cluster.prefetch(next));
         }
     }
 
-    /// The budget that is used up, if one is.
+    /// Returns the stop reason if the event limit or the memory limit has been reached.
     #[inline]
-    pub(super) fn budget(&self) -> Option<Ended> {
-        if self.journal.events() >= self.limits.events {
-            return Some(Ended::Events);
+    pub(super) fn exceeded_limit(&self) -> Option<StopReason> {
+        if self.event_log.last_event() >= self.limits.max_events {
+            return Some(StopReason::Events);
         }
-        self.is_too_large().then_some(Ended::Memory)
+        self.exceeds_memory_limit().then_some(StopReason::Memory)
     }
 
-    /// Does the run take more memory than it may?
+    /// Returns whether the accounted memory exceeds the limit.
     #[inline]
-    fn is_too_large(&self) -> bool {
-        self.accounted().saturating_add(self.state) > self.limits.memory
+    fn exceeds_memory_limit(&self) -> bool {
+        self.pending_bytes().saturating_add(self.state_bytes) > self.limits.max_memory
     }
 
-    /// Where nothing is in flight, armed or planned, no value of the protocol waits for anything: every path that drops an effect
-    /// or a message frees its row. Only bad disks and partitions keep some for ever.
-    fn check_rows(&self) {
-        if cfg!(debug_assertions) && self.wire.held() == 0 && self.processes.never_impaired() {
-            let (taken, stopped) = (self.cluster.rows(), self.timers.tombstones());
+    /// Checks in debug builds that a quiescent run has leaked no slots. Every path that drops an effect or a message
+    /// must free its slot. Only faulty disks and partitions may retain values indefinitely.
+    fn check_slot_leaks(&self) {
+        if cfg!(debug_assertions) && self.net.held() == 0 && self.processes.never_faulty() {
+            let (occupied, stopped) = (self.cluster.occupied_slots(), self.timers.tombstones());
             assert!(
-                taken == stopped,
-                "{taken} values wait, {stopped} stopped timers"
+                occupied == stopped,
+                "leaked slots: {occupied} are occupied, but there are {stopped} canceled timers"
             );
         }
     }
 
-    /// Is nothing in flight, armed or planned? Flaps of a partition that no message waits for do not count.
+    /// Returns whether no messages, timers or other events are pending. A flapping partition counts only if messages
+    /// are waiting for it to heal.
     #[inline]
     #[must_use]
-    pub fn is_quiet(&self) -> bool {
-        let idle = self.timers.tombstones() + self.faults.flaps_planned();
-        self.schedule.pending() == idle
-            && self.processes.waiting() == 0
-            && (self.wire.held() == 0 || self.faults.flaps_planned() == 0)
+    pub fn is_quiescent(&self) -> bool {
+        let idle = self.timers.tombstones() + self.faults.scheduled_flaps();
+        self.scheduler.pending() == idle
+            && self.processes.pending_inputs() == 0
+            && (self.net.held() == 0 || self.faults.scheduled_flaps() == 0)
     }
 
-    /// Accounted bytes of all that is in flight or armed. Deferred copies count too: how much memory they really take is no
-    /// business of a limit, see [`Limits::memory`](super::setup::Limits::memory).
+    /// Returns the accounted size in bytes of all messages in flight, timers and other pending events. Deferred copies
+    /// count in full, because the limit does not depend on actual memory use. See
+    /// [`Limits::max_memory`](super::setup::Limits::max_memory).
     #[inline]
     #[must_use]
-    pub fn accounted(&self) -> u64 {
-        // What is counted lies in memory, so no sum overflows; looking for that would cost as much as the sum, at every event.
-        let entries = self.schedule.pending() as u64;
-        let remembered = [
-            self.processes.waiting(),
-            self.wire.held(),
-            self.wire.channels(),
-            self.workload.remembered(),
+    pub fn pending_bytes(&self) -> u64 {
+        // Everything counted here is in memory, so the sum cannot overflow. Overflow checks would double the cost of a
+        // sum that is computed for every event.
+        let entries = self.scheduler.pending() as u64;
+        let other_items = [
+            self.processes.pending_inputs(),
+            self.net.held(),
+            self.net.channels(),
+            self.workload.counter_count(),
         ]
         .iter()
         .fold(0, |sum: u64, &count| sum.wrapping_add(count as u64));
-        let timers = self.timers.rows() as u64;
+        let timers = self.timers.slots() as u64;
         entries
-            .wrapping_mul(BYTES_ENTRY)
-            .wrapping_add(remembered.wrapping_mul(BYTES_WAITING))
-            .wrapping_add(timers.wrapping_mul(BYTES_TIMER))
-            .wrapping_add(self.wire.bytes())
+            .wrapping_mul(BYTES_PER_ENTRY)
+            .wrapping_add(other_items.wrapping_mul(BYTES_PER_BACKLOG_ITEM))
+            .wrapping_add(timers.wrapping_mul(BYTES_PER_TIMER))
+            .wrapping_add(self.net.bytes())
     }
 }

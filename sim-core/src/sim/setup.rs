@@ -1,142 +1,145 @@
-//! What a simulated cluster lives with: its network, its faults, its limits, its workload.
+//! Configuration of a simulation: network, faults, limits and workload.
 
 use crate::kernel::id::NodeId;
 use crate::kernel::random::Sampler;
-use crate::kernel::time::Span;
+use crate::kernel::time::SimDuration;
 
-use super::expiries::Expiries;
-use super::faults::fault::{Fault, Nodes};
+use super::expiries::ScriptedExpiries;
+use super::faults::fault::{Fault, NodeBitSet};
+use super::net::model::NetworkModel;
 use super::ramp::Ramp;
-use super::wire::network::Network;
 
-/// Everything about a run but the protocol and what is asked of it.
+/// The configuration of a run, apart from the protocol and the workload.
 #[derive(Clone, Debug)]
 pub struct Setup {
-    /// How many processes there are, from 1.
+    /// Number of nodes. Must be at least 1.
     pub nodes: u32,
-    /// The seed of every draw.
+    /// Seed for all random draws.
     pub seed: u64,
-    /// How messages fare.
-    pub network: Network,
-    /// What goes wrong. Of faults that strike at the same instant, the earlier in the list comes first.
+    /// The network model.
+    pub network: NetworkModel,
+    /// Faults to inject. Simultaneous faults are injected in list order.
     pub faults: Vec<Fault>,
-    /// How many numbers of faults are counted, those of the network included.
-    pub counted: u32,
-    /// When to stop.
+    /// Number of fault counters, including those for network faults. Every number in `faults` must be less than this.
+    pub counted_faults: u32,
+    /// Stop conditions.
     pub limits: Limits,
-    /// After a pause these processes first take the timers that ran out meanwhile, and then what else waited: as in a runtime with a
-    /// thread for timers. All others take everything in order.
-    pub timers_first: Nodes,
-    /// The only moments at which timers run out, if they are written out.
-    pub expiries: Option<Expiries>,
+    /// Nodes that process expired timers before the rest of their backlog after a pause, like a runtime with a
+    /// dedicated timer thread. All other nodes process their backlog in FIFO order.
+    pub timers_first: NodeBitSet,
+    /// The only times at which timers may fire, if expiries are scripted.
+    pub expiries: Option<ScriptedExpiries>,
 }
 
 impl Setup {
-    /// `nodes` processes on a network that delivers everything after 1 ms, without faults, with the usual limits.
+    /// Creates a setup with `nodes` nodes, a lossless network with a latency of 1 ms, no faults and the default limits.
     ///
     /// # Panics
-    /// If `nodes` is 0.
+    /// Panics if `nodes` is 0.
     #[must_use]
     pub fn new(nodes: u32, seed: u64) -> Setup {
-        assert!(nodes > 0, "a cluster has at least one process");
+        assert!(nodes > 0, "a cluster must have at least one node");
         Setup {
             nodes,
             seed,
-            network: Network::new(nodes),
+            network: NetworkModel::new(nodes),
             faults: Vec::new(),
-            counted: 0,
+            counted_faults: 0,
             limits: Limits::default(),
-            timers_first: Nodes::default(),
+            timers_first: NodeBitSet::default(),
             expiries: None,
         }
     }
 }
 
-/// When to stop a run. All but quiescence are budgets: a run that they end may be inconclusive.
+/// Stop conditions of a run. A run that reaches a limit before it is quiescent may be inconclusive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Virtual time.
-    pub at: Span,
-    /// Stop as soon as nothing is in flight, armed or planned; else go on until `at`.
-    pub when_quiescent: bool,
-    /// Events, as numbered in the trace.
-    pub events: u64,
-    /// Accounted bytes of what is in flight or armed, of the states of processes and checkers, and of the overlay: the same on every machine,
-    /// not what the host hands out. In real time states do not count.
-    pub memory: u64,
+    /// Maximum virtual time.
+    pub max_time: SimDuration,
+    /// Whether to stop as soon as no messages, timers or other events are pending. Otherwise the run continues until
+    /// `max_time`.
+    pub stop_when_quiescent: bool,
+    /// Maximum number of events, as numbered in the trace.
+    pub max_events: u64,
+    /// Maximum accounted memory in bytes, which covers messages in flight, timers, node and checker state, and the
+    /// overlay. The accounting is machine independent and differs from the memory that is actually allocated. In
+    /// real-time mode, state is not counted.
+    pub max_memory: u64,
 }
 
 impl Default for Limits {
     fn default() -> Limits {
         Limits {
-            at: Span::from_secs(60),
-            when_quiescent: true,
-            events: 10_000_000,
-            memory: 4 << 30,
+            max_time: SimDuration::from_secs(60),
+            stop_when_quiescent: true,
+            max_events: 10_000_000,
+            max_memory: 4 << 30,
         }
     }
 }
 
-/// Something that is asked of processes, once or again and again.
+/// A one-time or recurring request that the workload issues to a set of nodes.
 #[derive(Clone, Debug)]
 pub struct Job<R> {
-    /// When: the first time, or, with gaps that are drawn, where the first of them begins.
-    pub at: Span,
-    /// How it is repeated, if it is.
+    /// Time of the first request. With random interarrival times, this is the start of the first interval.
+    pub at: SimDuration,
+    /// Repetition schedule, or `None` for a one-time request.
     pub repeat: Option<Repeat>,
-    /// Whom, in this order.
+    /// Nodes that receive the request, in order.
     pub nodes: Vec<NodeId>,
-    /// What, the first time.
+    /// The first request.
     pub request: R,
-    /// What, the n-th time after the first: the books assume that messages are unique, so a repeated one is numbered.
-    pub again: fn(&R, u64) -> R,
+    /// Derives the n-th repetition from the first request. The textbook algorithms assume unique messages, so
+    /// repetitions are numbered.
+    pub nth_request: fn(&R, u64) -> R,
 }
 
-/// How a job is repeated.
+/// The repetition schedule of a job.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Repeat {
-    /// The time between two requests.
-    pub every: Every,
-    /// How they become more or less frequent, if they do.
+    /// Time between two requests.
+    pub every: Interarrival,
+    /// Optional linear change of the request rate.
     pub ramp: Option<Ramp>,
-    /// No request is made from here on.
-    pub until: Span,
-    /// So many requests at most are made of each process, the first included.
+    /// End time (exclusive).
+    pub until: SimDuration,
+    /// Maximum number of requests per node, including the first.
     pub count: u64,
 }
 
-/// The time between two requests of a job to one process.
+/// The interarrival time of a job's requests at one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Every {
-    /// Always the same, above zero. The first request is made at the time of the job.
-    Period(Span),
-    /// Drawn anew each time, for each process by itself. A gap comes before the first request too: with exponential
-    /// gaps the requests of a process are a Poisson process, and so are those of all together.
-    Drawn {
-        /// The law of the gaps. Not all of them are zero.
-        law: Sampler,
-        /// Tells the draws of this job from those of others.
+pub enum Interarrival {
+    /// A fixed period, which must be greater than zero. The first request is issued at the start time of the job.
+    Period(SimDuration),
+    /// Random intervals, sampled independently for each node and request. An interval also precedes the first request.
+    /// With exponential intervals, the arrivals form a Poisson process, both per node and in total.
+    Random {
+        /// Distribution of the intervals. Must not be constant zero.
+        distribution: Sampler,
+        /// ID of the random stream, which makes this job's draws independent of other jobs.
         stream: u64,
     },
 }
 
 impl Repeat {
-    /// With this period, before `until`.
+    /// Creates a schedule that repeats with a fixed period and ends before `until`.
     #[must_use]
-    pub const fn period(every: Span, until: Span) -> Repeat {
+    pub const fn periodic(every: SimDuration, until: SimDuration) -> Repeat {
         Repeat {
-            every: Every::Period(every),
+            every: Interarrival::Period(every),
             ramp: None,
             until,
             count: u64::MAX,
         }
     }
 
-    /// Does time pass between two requests?
-    pub(super) fn moves_on(&self) -> bool {
+    /// Returns whether the interval between two requests can be greater than zero.
+    pub(super) fn has_nonzero_interval(&self) -> bool {
         match &self.every {
-            Every::Period(period) => *period > Span::ZERO,
-            Every::Drawn { law, .. } => law.max() > Span::ZERO,
+            Interarrival::Period(period) => *period > SimDuration::ZERO,
+            Interarrival::Random { distribution, .. } => distribution.max() > SimDuration::ZERO,
         }
     }
 }

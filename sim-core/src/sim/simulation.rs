@@ -1,4 +1,4 @@
-//! A run with the types of its protocol: what authors, tests and drivers see of the engine.
+//! The typed front end of the engine, used by protocol authors, tests and drivers.
 
 use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
@@ -7,125 +7,138 @@ use crate::kernel::id::NodeId;
 use crate::kernel::port::Req;
 use crate::kernel::property::Property;
 use crate::kernel::protocol::Node;
-use crate::kernel::time::Span;
+use crate::kernel::time::SimDuration;
 
 use super::engine::{AnyEngine, Engine};
-use super::live::{Live, Part};
-use super::programs::{Asked, Programs};
+use super::real_time::{InstanceConfig, RealTimeState};
 use super::setup::{Job, Repeat, Setup};
-use super::workload::Timetable;
+use super::typed_cluster::{JobRequest, TypedCluster};
+use super::workload::JobSchedule;
 
-/// A simulated cluster in which every process runs the node program `P`.
+/// A simulated cluster in which every node runs the program `P`.
 ///
-/// How it is run, or driven in real time, does not depend on `P`: see [`AnyEngine`], to which it derefs.
+/// The methods that run the simulation or drive it in real time do not depend on `P`. They are defined on
+/// [`AnyEngine`], to which `Sim` dereferences.
 ///
-/// It borrows for `'p` what it needs to build a program (a process that recovers from a crash gets a new one), and the sink of
-/// its trace.
+/// The lifetime `'p` covers the trace sink and the closure that builds programs. The closure is retained because a node
+/// gets a new program when it restarts after a crash.
 pub struct Sim<'p, P: Node> {
-    pub(super) engine: Engine<'p, Programs<'p, P>>,
+    pub(super) engine: Engine<'p, TypedCluster<'p, P>>,
 }
 
 impl<'p, P: Node> Sim<'p, P> {
-    /// A cluster whose process `id` runs `program(id)`. All boot at time zero, in the order of their numbers.
+    /// Creates a cluster in which node `id` runs `program(id)`. All nodes boot at time zero, in order of their IDs.
     ///
     /// # Panics
-    /// If a fault of the setup names a process or a number that is not there.
+    /// Panics if a fault in `setup` refers to an unknown node or fault number.
     pub fn new(setup: Setup, program: impl Fn(NodeId) -> P + 'p) -> Sim<'p, P> {
         Sim::build(setup, None, program)
     }
 
-    /// A part of a cluster in real time; see [`AnyEngine::start`].
+    /// Creates an engine instance that runs some of the cluster's nodes in real time. See [`AnyEngine::start`].
     ///
     /// # Panics
-    /// As [`Sim::new`], and if the part names a process that is not of the cluster.
-    pub fn live(mut setup: Setup, part: Part, program: impl Fn(NodeId) -> P + 'p) -> Sim<'p, P> {
-        let live = Live::new(&mut setup, part);
-        Sim::build(setup, Some(live), program)
+    /// Panics in the same cases as [`Sim::new`], and if the instance includes a node that is not in the cluster.
+    pub fn real_time(
+        mut setup: Setup,
+        instance: InstanceConfig,
+        program: impl Fn(NodeId) -> P + 'p,
+    ) -> Sim<'p, P> {
+        let real_time = RealTimeState::new(&mut setup, instance);
+        Sim::build(setup, Some(real_time), program)
     }
 
-    fn build(setup: Setup, live: Option<Live>, program: impl Fn(NodeId) -> P + 'p) -> Self {
-        let memory = match live {
-            None => setup.limits.memory,
+    fn build(
+        setup: Setup,
+        real_time: Option<RealTimeState>,
+        program: impl Fn(NodeId) -> P + 'p,
+    ) -> Self {
+        let memory = match real_time {
+            None => setup.limits.max_memory,
             Some(_) => u64::MAX,
         };
-        let programs = Programs::new(setup.nodes, Rc::new(program), memory);
+        let programs = TypedCluster::new(setup.nodes, Rc::new(program), memory);
         let mut sim = Sim {
-            engine: Engine::new(setup, live, programs),
+            engine: Engine::new(setup, real_time, programs),
         };
-        sim.plan_faults();
+        sim.schedule_faults();
         sim
     }
 
-    /// Asks `node` for something, once.
-    pub fn request(&mut self, at: Span, node: NodeId, request: Req<P::Offers>) {
-        self.job(Job {
+    /// Schedules a single request to `node`.
+    pub fn request(&mut self, at: SimDuration, node: NodeId, request: Req<P::Offers>) {
+        self.add_job(Job {
             at,
             repeat: None,
             nodes: vec![node],
             request,
-            again: |request, _| request.clone(),
+            nth_request: |request, _| request.clone(),
         });
     }
 
-    /// Asks processes for something, once or again and again.
+    /// Adds a job to the workload. A job sends a one-time or recurring request to each of its nodes.
     ///
     /// # Panics
-    /// If it names a process that is not there, or is to be repeated after no time at all.
-    pub fn job(&mut self, job: Job<Req<P::Offers>>) {
+    /// Panics if the job refers to an unknown node or repeats with an interval of zero.
+    pub fn add_job(&mut self, job: Job<Req<P::Offers>>) {
         let Job {
             at,
             repeat,
             nodes,
             request,
-            again,
+            nth_request,
         } = job;
         let count = self.engine.processes.len();
         assert!(
             nodes.iter().all(|node| node.index() < count),
-            "a job names processes of the cluster"
+            "the job refers to a node that is not in the cluster"
         );
         assert!(
-            repeat.as_ref().is_none_or(Repeat::moves_on),
-            "a job is repeated after some time"
+            repeat.as_ref().is_none_or(Repeat::has_nonzero_interval),
+            "the repeat interval of a job must be greater than zero"
         );
-        self.engine.cluster.add_job(Asked { request, again });
-        (**self).add_job(Timetable { at, repeat, nodes });
+        self.engine.cluster.add_job(JobRequest {
+            request,
+            nth_request,
+        });
+        (**self).add_job(JobSchedule { at, repeat, nodes });
     }
 
-    /// Judges `property` in this run; a liveness property may stay in debt for `within`.
-    pub fn watch(&mut self, property: Box<dyn Property<P::Offers>>, within: Span) {
+    /// Checks `property` during this run. For a liveness property, `within` is the time allowed to meet each
+    /// obligation.
+    pub fn watch(&mut self, property: Box<dyn Property<P::Offers>>, within: SimDuration) {
         self.engine.cluster.watch(property, within);
     }
 
-    /// Lets a property that measures figures watch this run: they can be read while it goes on, see [`AnyEngine::read`]. Whoever judges
-    /// it is watched before.
+    /// Adds a property that collects metrics, which [`AnyEngine::snapshot`] can read during the run. Add all checkers
+    /// before the first such property.
     pub fn measure(&mut self, property: Box<dyn Property<P::Offers>>) {
-        self.engine.cluster.watch(property, Span::MAX);
+        self.engine.cluster.watch(property, SimDuration::MAX);
         self.engine.cluster.mark_as_metric();
     }
 
-    /// Judges the invariant `name` of the program, or of a layer in it; false if there is none. Its verdict has the place that it
-    /// would have as a property.
+    /// Checks the invariant `name` of the program or of one of its layers. Returns `false` if there is no such
+    /// invariant. Verdicts of invariants and properties appear in the order in which they were added.
     pub fn watch_invariant(&mut self, name: &str) -> bool {
         let found = self.engine.cluster.watch_invariant(name);
-        // Where some processes live elsewhere, nobody sees the states of all.
-        let here = self.part().map(|part| part.here.len());
-        self.engine.inspects |=
-            found && here.is_none_or(|here| here == self.engine.processes.len());
+        // Invariants need the state of all nodes, which is unavailable if some run in another instance.
+        let local_nodes = self.instance().map(|instance| instance.here.len());
+        self.engine.checks_invariants |= found
+            && local_nodes.is_none_or(|local_nodes| local_nodes == self.engine.processes.len());
         found
     }
 
-    /// The program of a process, as it is now.
+    /// Returns the current program state of a node.
     ///
     /// # Panics
-    /// If there is no such process.
+    /// Panics if the node does not exist.
     #[must_use]
     pub fn node(&self, id: NodeId) -> &P {
         self.engine.cluster.program(id)
     }
 
-    /// A second run in the state of this one: both go on by themselves, and come to the same end unless something is done to one
-    /// of them. The fork does not record.
+    /// Clones the simulation in its current state. The two simulations continue independently and produce the same
+    /// outcome unless one of them is modified. The fork does not record a trace.
     #[must_use]
     pub fn fork(&self) -> Sim<'p, P> {
         Sim {
@@ -133,9 +146,9 @@ impl<'p, P: Node> Sim<'p, P> {
         }
     }
 
-    /// The run without the type of its protocol.
+    /// Erases the protocol type and returns the boxed engine.
     #[must_use]
-    pub fn erased(self) -> Box<AnyEngine<'p>> {
+    pub fn into_erased(self) -> Box<AnyEngine<'p>> {
         Box::new(self.engine)
     }
 }

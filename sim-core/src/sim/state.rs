@@ -1,189 +1,191 @@
-//! The state of a run as a whole: to begin again with it, and to compare it with another.
+//! Resetting and hashing the state of a run.
 
 use std::rc::Rc;
 
-use crate::kernel::canonical::Fold;
+use crate::kernel::canonical::StableHasher;
 use crate::kernel::id::NodeId;
 use crate::kernel::time::SimTime;
 
-use super::cluster::{PlainEffect, Value};
+use super::cluster::{ErasedEffect, ValueRef};
 use super::engine::{AnyEngine, environment, node_id};
 use super::faults::Faults;
-use super::lull::Lull;
+use super::idle::IdlePeriod;
 use super::processes::Processes;
-use super::processes::busy::{Waiting, Work};
-use super::processes::impairment::InForce;
-use super::run::{FIRST_LOOK, Progress};
-use super::schedule::Due;
+use super::processes::busy::{PendingInput, Work};
+use super::processes::fault_state::ActiveFaults;
+use super::run::{FIRST_MEMORY_CHECK, RunState};
+use super::schedule::ScheduledEvent;
 use super::setup::Setup;
 
 impl AnyEngine<'_> {
-    /// Goes back to the beginning, for a run with another seed, other faults or whatever else the setup says, of as many processes.
-    /// Programs are built anew. The workload and the properties stay, and so does the memory that the run has taken: that is
-    /// quicker than to build another one. A recorder has to be given again.
+    /// Resets the engine for a new run with a different setup, such as another seed or other faults. The number of
+    /// nodes must be the same. The programs are rebuilt, while the workload and the properties are kept. Allocations
+    /// are reused, which is faster than creating a new engine. The recorder is dropped.
     ///
     /// # Panics
-    /// If a fault of the setup names a process or a number that is not there, if the number of processes is another one, or in
-    /// real time: what was real does not begin again.
-    pub fn restart(&mut self, setup: Setup) {
-        assert!(self.live.is_none(), "what was real does not begin again");
+    /// Panics if a fault in `setup` refers to an unknown node or fault number, if the number of nodes differs, or in
+    /// real-time mode.
+    pub fn reset(&mut self, setup: Setup) {
+        assert!(self.real_time.is_none(), "a real-time run cannot be reset");
         assert!(
             setup.nodes as usize == self.processes.len(),
-            "a run is started again with as many processes"
+            "a reset cannot change the number of nodes"
         );
-        self.cluster.restart(setup.nodes, setup.limits.memory);
-        self.state = 0;
-        self.lull = Lull::default();
-        self.look_at = FIRST_LOOK;
+        self.cluster.reset(setup.nodes, setup.limits.max_memory);
+        self.state_bytes = 0;
+        self.idle_period = IdlePeriod::default();
+        self.next_memory_check = FIRST_MEMORY_CHECK;
         self.limits = setup.limits;
-        self.progress = Progress::Ready;
-        self.wire.restart(&setup);
-        self.schedule.restart(self.wire.network());
+        self.progress = RunState::Ready;
+        self.net.reset(&setup);
+        self.scheduler.reset(self.net.model());
         self.processes = Processes::new(setup.nodes, setup.seed, setup.timers_first.clone());
         self.timers.clear();
         self.expiries = setup.expiries.clone().map(Rc::new);
-        self.workload.restart(setup.seed);
-        self.journal.restart(setup.counted);
+        self.workload.reset(setup.seed);
+        self.event_log.reset(setup.counted_faults);
         self.step.env = environment(&setup, setup.seed);
         self.step.effects.clear();
-        self.faults = Faults::new(
-            setup.faults,
-            setup.counted,
-            self.wire.network().stabilises(),
-        );
-        self.plan_faults();
-        (0..self.workload.len()).for_each(|row| self.begin_job(row));
+        self.faults = Faults::new(setup.faults, setup.counted_faults, self.net.model().gst());
+        self.schedule_faults();
+        (0..self.workload.len()).for_each(|slot| self.start_job(slot));
     }
 
-    /// 64 bits over the state: programs, disks, who is down, what is in flight and armed, and how long until it is due. What has
-    /// happened before plays no part, nor does the time of day: two states with equal hashes have the same futures, as far as no
-    /// draw decides. Only good for comparing within one process.
+    /// Returns a 64-bit hash of the global state: programs, disks, node status, and the messages in flight and armed
+    /// timers with their remaining delays. The hash does not depend on the history or on the absolute time. Two states
+    /// with equal hashes behave identically, apart from random draws. Hashes are comparable only within one OS process.
     #[must_use]
     pub fn state_hash(&self) -> u64 {
-        let mut hash = Fold::default();
+        let mut hash = StableHasher::default();
         self.hash_state(&mut hash);
-        hash.digest()
+        hash.finish()
     }
 
-    /// Takes the state into a hash. Numbers of rows, events and draws play no part, and times count from now.
-    fn hash_state(&self, hash: &mut Fold) {
-        let now = self.schedule.now();
+    /// Hashes the state. Slot numbers, event numbers and draw ordinals are excluded, and times are relative to now.
+    fn hash_state(&self, hash: &mut StableHasher) {
+        let now = self.scheduler.now();
         for node in (0..self.processes.len()).map(node_id) {
             self.cluster.hash_process(node, hash);
-            hash.word(self.processes.incarnation(node).into());
-            hash.word(self.processes.impairment_bits(node).into());
-            self.hash_impaired(node, hash);
+            hash.write_word(self.processes.incarnation(node).into());
+            hash.write_word(self.processes.flag_bits(node).into());
+            self.hash_fault_state(node, hash);
         }
-        let mut schedule = self.schedule.clone();
+        let mut schedule = self.scheduler.clone();
         while schedule.next_at().is_some() {
             let Some((at, node, due)) = schedule.pop() else {
                 break;
             };
-            // A timer that was stopped does not fire.
-            if matches!(due, Due::Timer(row) if !self.timers.is_armed(row)) {
+            // Canceled timers never fire.
+            if matches!(due, ScheduledEvent::Timer(slot) if !self.timers.is_armed(slot)) {
                 continue;
             }
-            hash.word(at.as_nanos().saturating_sub(now.as_nanos()));
-            hash.word(node.0.into());
-            self.hash_due(due, node, at, hash);
+            hash.write_word(at.as_nanos().saturating_sub(now.as_nanos()));
+            hash.write_word(node.0.into());
+            self.hash_scheduled_event(due, node, at, hash);
         }
-        for (message, to, delay) in self.wire.held_messages() {
-            hash.word(to.0.into());
-            hash.word(delay.as_nanos());
-            self.hash_due(message, to, SimTime::ZERO, hash);
+        for (message, to, delay) in self.net.held_messages() {
+            hash.write_word(to.0.into());
+            hash.write_word(delay.as_nanos());
+            self.hash_scheduled_event(message, to, SimTime::ZERO, hash);
         }
-        self.wire.hash_channels(now, hash);
+        self.net.hash_channels(now, hash);
         self.faults.hash(hash);
     }
 
-    fn hash_due(&self, due: Due, node: NodeId, at: SimTime, hash: &mut Fold) {
+    fn hash_scheduled_event(
+        &self,
+        due: ScheduledEvent,
+        node: NodeId,
+        at: SimTime,
+        hash: &mut StableHasher,
+    ) {
         match due {
-            Due::Message(_) | Due::Unicast(_) => {
-                let (from, sender, body) = self.wire.message(due);
-                hash.word(u64::from(from.0) << 32 | u64::from(sender.0));
+            ScheduledEvent::Message(_) | ScheduledEvent::Unicast(_) => {
+                let (from, sender, body) = self.net.message(due);
+                hash.write_word(u64::from(from.0) << 32 | u64::from(sender.0));
                 self.hash_value(body, hash);
             }
-            Due::Timer(row) => self.hash_value(Value::Timer(row), hash),
-            Due::Job(row) => {
-                let n = self.workload.asked_before(row, node, at.as_nanos());
-                hash.word(row.into());
-                hash.word(n);
+            ScheduledEvent::Timer(slot) => self.hash_value(ValueRef::Timer(slot), hash),
+            ScheduledEvent::Job(slot) => {
+                let n = self.workload.request_index(slot, node, at.as_nanos());
+                hash.write_word(slot.into());
+                hash.write_word(n);
             }
-            Due::Fault(row) => hash.word(row.into()),
-            Due::Resume => hash.word(0),
+            ScheduledEvent::Fault(slot) => hash.write_word(slot.into()),
+            ScheduledEvent::Resume => hash.write_word(0),
         }
     }
 
-    fn hash_value(&self, value: Value, hash: &mut Fold) {
-        hash.word(self.cluster.value(value).hash());
+    fn hash_value(&self, value: ValueRef, hash: &mut StableHasher) {
+        hash.write_word(self.cluster.value(value).hash());
     }
 
-    /// What impairs a process, and what waits for it meanwhile.
-    fn hash_impaired(&self, node: NodeId, hash: &mut Fold) {
-        let Some(impaired) = self.processes.get_impaired(node) else {
+    /// Hashes a node's active faults and its backlog.
+    fn hash_fault_state(&self, node: NodeId, hash: &mut StableHasher) {
+        let Some(state) = self.processes.get_fault_state(node) else {
             return;
         };
-        let now = self.schedule.now();
-        hash.word(impaired.active);
-        hash.word(match impaired.paused_until {
+        let now = self.scheduler.now();
+        hash.write_word(state.active_behaviors);
+        hash.write_word(match state.paused_until {
             u64::MAX => u64::MAX,
             until => until.saturating_sub(now.as_nanos()),
         });
-        let clock = &impaired.clock;
-        for shown in [clock.monotonic(now), clock.wall(now)] {
-            let ahead = i128::from(shown.as_nanos()) - i128::from(now.as_nanos());
-            hash.bytes(&ahead.to_le_bytes());
+        let clock = &state.clock;
+        for reading in [clock.monotonic(now), clock.wall(now)] {
+            let offset = i128::from(reading.as_nanos()) - i128::from(now.as_nanos());
+            hash.write_bytes(&offset.to_le_bytes());
         }
-        numbers(&impaired.slow, hash);
-        numbers(&impaired.pace, hash);
-        numbers(&impaired.omissions, hash);
-        numbers(&impaired.late, hash);
-        numbers(&impaired.forges, hash);
-        numbers(&clock.drifts, hash);
-        let disk = &impaired.disk;
-        numbers(&disk.latency, hash);
-        numbers(&disk.loses, hash);
-        numbers(&disk.tears, hash);
-        numbers(&disk.full, hash);
-        numbers(&disk.fails, hash);
-        hash.word(disk.used);
+        hash_fault_numbers(&state.slow, hash);
+        hash_fault_numbers(&state.brownouts, hash);
+        hash_fault_numbers(&state.omissions, hash);
+        hash_fault_numbers(&state.send_delays, hash);
+        hash_fault_numbers(&state.forged_senders, hash);
+        hash_fault_numbers(&clock.drifts, hash);
+        let disk = &state.disk;
+        hash_fault_numbers(&disk.latency, hash);
+        hash_fault_numbers(&disk.lost_writes, hash);
+        hash_fault_numbers(&disk.torn_writes, hash);
+        hash_fault_numbers(&disk.full, hash);
+        hash_fault_numbers(&disk.write_failures, hash);
+        hash.write_word(disk.used);
         for write in &disk.unsynced {
-            self.hash_value(Value::Write(*write), hash);
+            self.hash_value(ValueRef::Write(*write), hash);
         }
-        match &impaired.work {
+        match &state.work {
             Work::Idle => (),
-            Work::Handling(what, _) => self.hash_waiting(*what, node, hash),
+            Work::Handling(input, _) => self.hash_input(*input, node, hash),
             Work::Writing(effects, ..) => {
                 for effect in effects {
                     self.hash_effect(*effect, hash);
                 }
             }
         }
-        for what in &impaired.backlog {
-            self.hash_waiting(*what, node, hash);
+        for input in &state.backlog {
+            self.hash_input(*input, node, hash);
         }
     }
 
-    fn hash_waiting(&self, what: Waiting, node: NodeId, hash: &mut Fold) {
-        match what {
-            Waiting::Event(due) => self.hash_due(due, node, SimTime::ZERO, hash),
-            Waiting::Job(row, n) => {
-                hash.word(row.into());
-                hash.word(n);
+    fn hash_input(&self, input: PendingInput, node: NodeId, hash: &mut StableHasher) {
+        match input {
+            PendingInput::Event(due) => self.hash_scheduled_event(due, node, SimTime::ZERO, hash),
+            PendingInput::Job(slot, n) => {
+                hash.write_word(slot.into());
+                hash.write_word(n);
             }
-            Waiting::Request(_, request) => hash.word(request),
+            PendingInput::Request(_, request) => hash.write_word(request),
         }
     }
 
-    fn hash_effect(&self, effect: PlainEffect, hash: &mut Fold) {
+    fn hash_effect(&self, effect: ErasedEffect, hash: &mut StableHasher) {
         match effect {
-            PlainEffect::Send(sent) => hash.bytes(format!("{:?}", sent.to).as_bytes()),
-            PlainEffect::Arm { span, .. } => hash.word(span.as_nanos()),
-            PlainEffect::Mark(name) => hash.bytes(name.as_bytes()),
-            PlainEffect::Indicate { .. }
-            | PlainEffect::Disarm { .. }
-            | PlainEffect::Level(..)
-            | PlainEffect::Persist { .. } => (),
+            ErasedEffect::Send(sent) => hash.write_bytes(format!("{:?}", sent.to).as_bytes()),
+            ErasedEffect::Arm { duration, .. } => hash.write_word(duration.as_nanos()),
+            ErasedEffect::Mark(name) => hash.write_bytes(name.as_bytes()),
+            ErasedEffect::Indicate { .. }
+            | ErasedEffect::Disarm { .. }
+            | ErasedEffect::Gauge(..)
+            | ErasedEffect::Persist { .. } => (),
         }
         if let Some(value) = effect.value() {
             self.hash_value(value, hash);
@@ -191,12 +193,12 @@ impl AnyEngine<'_> {
     }
 }
 
-/// Which faults of one kind are in force.
-fn numbers<T>(in_force: &InForce<T>, hash: &mut Fold) {
-    for (_, fault) in in_force.iter() {
-        hash.word(fault.into());
+/// Hashes the numbers of the active faults of one kind.
+fn hash_fault_numbers<T>(active: &ActiveFaults<T>, hash: &mut StableHasher) {
+    for (_, fault) in active.iter() {
+        hash.write_word(fault.into());
     }
-    hash.word(u64::MAX);
+    hash.write_word(u64::MAX);
 }
 
 #[cfg(test)]

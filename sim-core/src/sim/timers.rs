@@ -1,28 +1,29 @@
-//! Armed timers: at most one of each name a process.
+//! Armed timers. A node has at most one armed timer per name.
 //!
-//! The queue cannot forget an entry, so a timer that is stopped or armed again leaves a tombstone: its row stays until the entry
-//! comes up. The timers of one process form a list, so a process without timers costs nothing until one is armed, and then four
-//! bytes. What a timer is called lies in the cluster, at the same row.
+//! The event queue does not support removal, so a timer that is canceled or rearmed leaves a tombstone. Its slot stays
+//! occupied until the queue entry is popped. The timers of each node form a linked list. The list heads are allocated
+//! when the first timer is armed and take four bytes per node. The cluster stores each timer's name under the same slot
+//! number.
 
 use crate::kernel::id::NodeId;
 
-/// No row.
+/// Sentinel for "no slot".
 const NONE: u32 = u32::MAX;
 
 #[derive(Clone, Copy, Debug)]
-struct Timer {
-    /// The digest of its name.
+struct TimerEntry {
+    /// Hash of the timer name.
     hash: u64,
-    /// The event that armed it, and the length of the chain of messages that led there.
+    /// The event that armed the timer, and the causal depth of that event.
     cause: u64,
     depth: u32,
-    /// The next timer of the same process.
+    /// Slot of the next timer of the same node.
     next: u32,
-    /// False once the timer has been stopped or replaced.
+    /// `false` once the timer has been canceled or replaced.
     armed: bool,
 }
 
-/// A timer that has run out.
+/// The name hash and the cause of a timer, passed in when it is armed and returned when it fires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ArmedTimer {
     pub(super) hash: u64,
@@ -32,45 +33,45 @@ pub(super) struct ArmedTimer {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Timers {
-    /// Each at the row of its name.
-    timers: Vec<Timer>,
-    /// The first timer of each process.
+    /// Timers, indexed by the slot of their name.
+    timers: Vec<TimerEntry>,
+    /// Head of each node's timer list.
     heads: Vec<u32>,
-    rows: usize,
+    slots: usize,
     tombstones: usize,
 }
 
 impl Timers {
-    /// How many entries of the queue belong to timers that will not run out.
+    /// Returns the number of queue entries that belong to canceled timers.
     #[inline]
     pub(super) const fn tombstones(&self) -> usize {
         self.tombstones
     }
 
-    /// Will this timer run out?
-    pub(super) fn is_armed(&self, row: u32) -> bool {
-        self.timers[row as usize].armed
+    /// Returns whether the timer in `slot` is still armed.
+    pub(super) fn is_armed(&self, slot: u32) -> bool {
+        self.timers[slot as usize].armed
     }
 
-    /// Rows in use, tombstones included.
+    /// Returns the number of slots in use, including tombstones.
     #[inline]
-    pub(super) const fn rows(&self) -> usize {
-        self.rows
+    pub(super) const fn slots(&self) -> usize {
+        self.slots
     }
 
-    /// Forgets all timers, and keeps their memory.
+    /// Removes all timers and keeps the allocations.
     pub(super) fn clear(&mut self) {
         self.timers.clear();
         self.heads.clear();
-        (self.rows, self.tombstones) = (0, 0);
+        (self.slots, self.tombstones) = (0, 0);
     }
 
-    /// Arms the timer of this row at one of so many processes. `is_same` tells whether another row holds the same name: a timer of
-    /// that name that is pending is replaced.
+    /// Arms the timer in `slot` at `node`, replacing any pending timer with the same name. `nodes` is the cluster size,
+    /// and `is_same` returns whether another slot holds the same name.
     pub(super) fn arm(
         &mut self,
         (node, nodes): (NodeId, usize),
-        row: u32,
+        slot: u32,
         armed: ArmedTimer,
         is_same: impl Fn(u32) -> bool,
     ) {
@@ -79,37 +80,37 @@ impl Timers {
         }
         self.disarm(node, armed.hash, is_same);
         let ArmedTimer { hash, cause, depth } = armed;
-        let timer = Timer {
+        let timer = TimerEntry {
             hash,
             cause,
             depth,
             next: self.heads[node.index()],
             armed: true,
         };
-        if self.timers.len() <= row as usize {
-            self.timers.resize(row as usize + 1, timer);
+        if self.timers.len() <= slot as usize {
+            self.timers.resize(slot as usize + 1, timer);
         }
-        self.timers[row as usize] = timer;
-        self.heads[node.index()] = row;
-        self.rows += 1;
+        self.timers[slot as usize] = timer;
+        self.heads[node.index()] = slot;
+        self.slots += 1;
     }
 
-    /// Stops the timer of this name, whose digest is `hash`; true if it was pending.
+    /// Cancels the timer whose name has the given hash and satisfies `is_same`. Returns whether it was armed.
     pub(super) fn disarm(
         &mut self,
         node: NodeId,
         hash: u64,
         is_same: impl Fn(u32) -> bool,
     ) -> bool {
-        let found = self.unlink(node, |timer, row| timer.hash == hash && is_same(row));
-        if let Some(row) = found {
-            self.timers[row as usize].armed = false;
+        let found = self.unlink(node, |timer, slot| timer.hash == hash && is_same(slot));
+        if let Some(slot) = found {
+            self.timers[slot as usize].armed = false;
             self.tombstones += 1;
         }
         found.is_some()
     }
 
-    /// Stops all timers of a process.
+    /// Cancels all timers of a node.
     pub(super) fn disarm_all(&mut self, node: NodeId) {
         let Some(head) = self.heads.get_mut(node.index()) else {
             return;
@@ -122,39 +123,43 @@ impl Timers {
         }
     }
 
-    /// The entry of this row has come up: gives the timer unless it is a tombstone. The row is free from now on.
-    pub(super) fn expire(&mut self, node: NodeId, row: u32) -> Option<ArmedTimer> {
-        self.rows -= 1;
-        let Timer {
+    /// Frees `slot` after its queue entry was popped. Returns the timer, or `None` for a tombstone.
+    pub(super) fn expire(&mut self, node: NodeId, slot: u32) -> Option<ArmedTimer> {
+        self.slots -= 1;
+        let TimerEntry {
             hash,
             cause,
             depth,
             armed,
             ..
-        } = self.timers[row as usize];
+        } = self.timers[slot as usize];
         if !armed {
             self.tombstones -= 1;
             return None;
         }
-        self.unlink(node, |_, other| other == row);
+        self.unlink(node, |_, other| other == slot);
         Some(ArmedTimer { hash, cause, depth })
     }
 
-    /// Takes the first timer that `is_it` out of the list of a process; lists are short.
-    fn unlink(&mut self, node: NodeId, is_it: impl Fn(&Timer, u32) -> bool) -> Option<u32> {
+    /// Removes the first matching timer from a node's list. The lists are short, so a linear search is sufficient.
+    fn unlink(
+        &mut self,
+        node: NodeId,
+        predicate: impl Fn(&TimerEntry, u32) -> bool,
+    ) -> Option<u32> {
         let head = self.heads.get_mut(node.index())?;
-        let (mut before, mut row) = (NONE, *head);
-        while row != NONE {
-            let next = self.timers[row as usize].next;
-            if is_it(&self.timers[row as usize], row) {
-                if before == NONE {
+        let (mut previous, mut slot) = (NONE, *head);
+        while slot != NONE {
+            let next = self.timers[slot as usize].next;
+            if predicate(&self.timers[slot as usize], slot) {
+                if previous == NONE {
                     *head = next;
                 } else {
-                    self.timers[before as usize].next = next;
+                    self.timers[previous as usize].next = next;
                 }
-                return Some(row);
+                return Some(slot);
             }
-            (before, row) = (row, next);
+            (previous, slot) = (slot, next);
         }
         None
     }
@@ -166,15 +171,16 @@ mod tests {
 
     const N1: NodeId = NodeId(1);
 
-    /// Names by their rows, as a cluster has them. All have the same digest: the name itself decides.
-    struct Names {
+    /// Timers with their names indexed by slot, as in a cluster. All names have the same hash, so the name comparison
+    /// decides.
+    struct NamedTimers {
         names: Vec<char>,
         timers: Timers,
     }
 
-    impl Names {
-        fn new() -> Names {
-            Names {
+    impl NamedTimers {
+        fn new() -> NamedTimers {
+            NamedTimers {
                 names: Vec::new(),
                 timers: Timers::default(),
             }
@@ -182,7 +188,7 @@ mod tests {
 
         fn arm(&mut self, name: char, cause: u64) -> u32 {
             self.names.push(name);
-            let row = u32::try_from(self.names.len() - 1).unwrap();
+            let slot = u32::try_from(self.names.len() - 1).unwrap();
             let armed = ArmedTimer {
                 hash: 0,
                 cause,
@@ -190,8 +196,8 @@ mod tests {
             };
             let names = &self.names;
             let is_same = |other| names[other as usize] == name;
-            self.timers.arm((N1, 3), row, armed, is_same);
-            row
+            self.timers.arm((N1, 3), slot, armed, is_same);
+            slot
         }
 
         fn disarm(&mut self, name: char) -> bool {
@@ -200,36 +206,39 @@ mod tests {
                 .disarm(N1, 0, |other| names[other as usize] == name)
         }
 
-        /// The event that armed the timer of this row, if it runs out.
-        fn expire(&mut self, row: u32) -> Option<u64> {
-            self.timers.expire(N1, row).map(|expired| expired.cause)
+        /// Expires the timer in `slot` and returns the event that armed it, or `None` if it was canceled.
+        fn expire(&mut self, slot: u32) -> Option<u64> {
+            self.timers.expire(N1, slot).map(|expired| expired.cause)
         }
     }
 
     #[test]
-    fn arming_again_replaces_and_leaves_a_tombstone() {
-        let mut names = Names::new();
+    fn rearming_replaces_timer_and_leaves_tombstone() {
+        let mut names = NamedTimers::new();
         let first = names.arm('a', 1);
         let second = names.arm('a', 2);
         assert_eq!(names.timers.tombstones(), 1);
         assert_eq!([names.expire(first), names.expire(second)], [None, Some(2)]);
-        assert_eq!((names.timers.rows(), names.timers.tombstones()), (0, 0));
+        assert_eq!((names.timers.slots(), names.timers.tombstones()), (0, 0));
     }
 
     #[test]
-    fn stops_one_of_several() {
-        let mut names = Names::new();
-        let rows = [('a', 1), ('b', 2), ('c', 3)].map(|(name, cause)| names.arm(name, cause));
+    fn disarm_cancels_only_the_named_timer() {
+        let mut names = NamedTimers::new();
+        let slots = [('a', 1), ('b', 2), ('c', 3)].map(|(name, cause)| names.arm(name, cause));
         assert!(names.disarm('b') && !names.disarm('b'));
-        assert_eq!(rows.map(|row| names.expire(row)), [Some(1), None, Some(3)]);
+        assert_eq!(
+            slots.map(|slot| names.expire(slot)),
+            [Some(1), None, Some(3)]
+        );
     }
 
     #[test]
-    fn a_crash_stops_all() {
-        let mut names = Names::new();
-        let rows = [('a', 1), ('b', 2)].map(|(name, cause)| names.arm(name, cause));
+    fn disarm_all_cancels_every_timer() {
+        let mut names = NamedTimers::new();
+        let slots = [('a', 1), ('b', 2)].map(|(name, cause)| names.arm(name, cause));
         names.timers.disarm_all(N1);
-        assert_eq!(rows.map(|row| names.expire(row)), [None; 2]);
-        assert_eq!((names.timers.rows(), names.timers.tombstones()), (0, 0));
+        assert_eq!(slots.map(|slot| names.expire(slot)), [None; 2]);
+        assert_eq!((names.timers.slots(), names.timers.tombstones()), (0, 0));
     }
 }

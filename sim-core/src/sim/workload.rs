@@ -1,185 +1,206 @@
-//! The workload of a run: when each process is asked, again and again. What it is asked lies in the cluster.
+//! Arrival times of workload requests. The request payloads are stored in the cluster.
 //!
-//! With a period, how often a process has been asked before follows from the time. Where gaps are drawn or change it is remembered,
-//! a number for each process and job: the gap before the n-th request is a draw of its own, so that it is the same
-//! whatever else happens, in whichever part of the cluster and life of it.
+//! With a fixed period, the number of earlier requests follows from the time. With random or ramped intervals, it is
+//! stored per job and node. The interval before the n-th request is a keyed draw, so it does not depend on other
+//! events, on the engine instance or on the incarnation.
 
 use std::collections::BTreeMap;
 
 use crate::kernel::id::NodeId;
-use crate::kernel::random::{Key, Purpose, Sampler};
-use crate::kernel::time::Span;
+use crate::kernel::random::{DrawKey, Purpose, Sampler};
+use crate::kernel::time::SimDuration;
 
-use super::setup::{Every, Repeat};
+use super::setup::{Interarrival, Repeat};
 
-/// When a job asks, and whom.
+/// The timing and the target nodes of a job.
 #[derive(Clone, Debug)]
-pub(super) struct Timetable {
-    pub(super) at: Span,
+pub(super) struct JobSchedule {
+    pub(super) at: SimDuration,
     pub(super) repeat: Option<Repeat>,
     pub(super) nodes: Vec<NodeId>,
 }
 
-/// All jobs, by their place in the order in which they were given.
+/// The schedules of all jobs, indexed in the order in which they were added.
 #[derive(Clone, Debug)]
 pub(super) struct Workload {
-    jobs: Vec<Timetable>,
-    key: Key,
-    /// Of a job whose gaps are drawn: how often it has asked a process, or would have.
-    asked: BTreeMap<(u32, NodeId), u64>,
+    jobs: Vec<JobSchedule>,
+    key: DrawKey,
+    /// Number of requests issued or skipped so far, by job and node. Stored only for random or ramped intervals.
+    request_counts: BTreeMap<(u32, NodeId), u64>,
 }
 
 impl Workload {
-    /// No job yet, in a run of this seed.
+    /// Creates an empty workload.
     pub(super) fn new(seed: u64) -> Workload {
         Workload {
             jobs: Vec::new(),
-            key: Key::new(seed, Purpose::Workload),
-            asked: BTreeMap::new(),
+            key: DrawKey::new(seed, Purpose::Workload),
+            request_counts: BTreeMap::new(),
         }
     }
 
-    /// One more job. Gives its place.
-    pub(super) fn add(&mut self, job: Timetable) -> u32 {
+    /// Adds a job and returns its index.
+    pub(super) fn add(&mut self, job: JobSchedule) -> u32 {
         self.jobs.push(job);
-        u32::try_from(self.jobs.len() - 1).expect("fewer than 2^29 jobs")
+        u32::try_from(self.jobs.len() - 1).expect("there should be fewer than 2^29 jobs")
     }
 
-    /// The same jobs in a run of another seed.
-    pub(super) fn restart(&mut self, seed: u64) {
-        self.key = Key::new(seed, Purpose::Workload);
-        self.asked.clear();
+    /// Resets the jobs for a run with another seed.
+    pub(super) fn reset(&mut self, seed: u64) {
+        self.key = DrawKey::new(seed, Purpose::Workload);
+        self.request_counts.clear();
     }
 
-    /// How many jobs there are.
+    /// Returns the number of jobs.
     pub(super) fn len(&self) -> u32 {
-        u32::try_from(self.jobs.len()).expect("fewer than 2^29 jobs")
+        u32::try_from(self.jobs.len()).expect("there should be fewer than 2^29 jobs")
     }
 
-    /// Whom a job asks from `since` on, each with the time of its next request in ns.
-    pub(super) fn begin(&mut self, row: u32, since: u64) -> Vec<(NodeId, u64)> {
-        let job = &self.jobs[row as usize];
+    /// Starts a job. Returns each node that has a request at or after `since`, with the time of that request in
+    /// nanoseconds.
+    pub(super) fn start(&mut self, job_index: u32, since: u64) -> Vec<(NodeId, u64)> {
+        let job = &self.jobs[job_index as usize];
         let mut due = Vec::with_capacity(job.nodes.len());
         for &node in &job.nodes {
-            let Some((n, at)) = self.first(job, node, since) else {
+            let Some((n, at)) = self.first_arrival(job, node, since) else {
                 continue;
             };
-            if job.is_remembered() {
-                self.asked.insert((row, node), n);
+            if job.needs_counter() {
+                self.request_counts.insert((job_index, node), n);
             }
             due.push((node, at));
         }
         due
     }
 
-    /// How many numbers are remembered.
-    pub(super) fn remembered(&self) -> usize {
-        self.asked.len()
+    /// Returns the number of stored request counters.
+    pub(super) fn counter_count(&self) -> usize {
+        self.request_counts.len()
     }
 
-    /// The first request of `job` to `node` that is not before `since`: how many have gone before it, and when it is due.
-    fn first(&self, job: &Timetable, node: NodeId, since: u64) -> Option<(u64, u64)> {
+    /// Returns the index and the time of the first request of `job` to `node` at or after `since`.
+    fn first_arrival(&self, job: &JobSchedule, node: NodeId, since: u64) -> Option<(u64, u64)> {
         let begin = job.at.as_nanos();
         let Some(repeat) = &job.repeat else {
             return (begin >= since).then_some((0, begin));
         };
         let (mut n, mut at) = match &repeat.every {
-            Every::Period(period) if repeat.ramp.is_none() => {
+            Interarrival::Period(period) if repeat.ramp.is_none() => {
                 let missed = since.saturating_sub(begin).div_ceil(period.as_nanos());
-                let passed = period.saturating_mul(missed);
-                (missed, begin.saturating_add(passed.as_nanos()))
+                let elapsed = period.saturating_mul(missed);
+                (missed, begin.saturating_add(elapsed.as_nanos()))
             }
-            Every::Period(_) => (0, begin),
-            Every::Drawn { .. } => (0, self.next(job, repeat, node, 0, begin)),
+            Interarrival::Period(_) => (0, begin),
+            Interarrival::Random { .. } => (0, self.next_arrival(job, repeat, node, 0, begin)),
         };
-        while at < since && repeat.goes_on(n, at) {
+        while at < since && repeat.includes(n, at) {
             n += 1;
-            at = self.next(job, repeat, node, n, at);
+            at = self.next_arrival(job, repeat, node, n, at);
         }
-        repeat.goes_on(n, at).then_some((n, at))
+        repeat.includes(n, at).then_some((n, at))
     }
 
-    /// When a process gets the request that `n` have gone before, the last of them at `last`.
-    fn next(&self, job: &Timetable, repeat: &Repeat, node: NodeId, n: u64, last: u64) -> u64 {
+    /// Returns the time of request `n` to a node, given that the previous request was at `last`.
+    fn next_arrival(
+        &self,
+        job: &JobSchedule,
+        repeat: &Repeat,
+        node: NodeId,
+        n: u64,
+        last: u64,
+    ) -> u64 {
         let gap = match &repeat.every {
-            Every::Period(period) => *period,
-            Every::Drawn { law, stream } => self.gap(law, *stream, node, n),
+            Interarrival::Period(period) => *period,
+            Interarrival::Random {
+                distribution,
+                stream,
+            } => self.sample_interval(distribution, *stream, node, n),
         };
         let begin = job.at.as_nanos();
         match &repeat.ramp {
-            Some(ramp) => begin.saturating_add(ramp.next(last - begin, gap)),
+            Some(ramp) => begin.saturating_add(ramp.next_arrival(last - begin, gap)),
             None => last.saturating_add(gap.as_nanos()),
         }
     }
 
-    /// A job is due at a process: how often it has been asked before, and when it is to be asked again, in ns.
-    pub(super) fn due(&mut self, row: u32, node: NodeId, at: u64) -> (u64, Option<u64>) {
-        let job = &self.jobs[row as usize];
+    /// Advances a job that is due at a node. Returns the index of the current request, and the time of the next one in
+    /// nanoseconds.
+    pub(super) fn advance(&mut self, job_index: u32, node: NodeId, at: u64) -> (u64, Option<u64>) {
+        let job = &self.jobs[job_index as usize];
         let Some(repeat) = &job.repeat else {
             return (0, None);
         };
-        let n = self.asked_before(row, node, at);
-        let next = self.next(job, repeat, node, n + 1, at);
-        let next = repeat.goes_on(n + 1, next).then_some(next);
-        if job.is_remembered() {
-            self.asked.insert((row, node), n + 1);
+        let n = self.request_index(job_index, node, at);
+        let next = self.next_arrival(job, repeat, node, n + 1, at);
+        let next = repeat.includes(n + 1, next).then_some(next);
+        if job.needs_counter() {
+            self.request_counts.insert((job_index, node), n + 1);
         }
         (n, next)
     }
 
-    /// How many requests of a repeated job go before the one to a process that it has asked `n` times. So no two of them have
-    /// the same number, whoever is asked.
-    pub(super) fn number(&self, row: u32, node: NodeId, n: u64) -> u64 {
-        let Timetable { repeat, nodes, .. } = &self.jobs[row as usize];
+    /// Returns a number for request `n` to `node` that is unique among all requests of a recurring job.
+    pub(super) fn request_number(&self, job_index: u32, node: NodeId, n: u64) -> u64 {
+        let JobSchedule { repeat, nodes, .. } = &self.jobs[job_index as usize];
         if repeat.is_none() || nodes.len() == 1 {
             return n;
         }
-        // Nearly always they are sorted; where they are not, the search may miss.
-        let place = nodes.binary_search(&node).ok();
-        let place = place.or_else(|| nodes.iter().position(|asked| *asked == node));
-        let place = place.expect("a job asks its nodes");
-        n * nodes.len() as u64 + place as u64
+        // The nodes are nearly always sorted. If they are not, binary search can fail, so fall back to a linear
+        // search.
+        let position = nodes.binary_search(&node).ok();
+        let position = position.or_else(|| nodes.iter().position(|requests| *requests == node));
+        let position = position.expect("the node should belong to the job");
+        n * nodes.len() as u64 + position as u64
     }
 
-    /// How often a job that is due at `at` has asked a process before.
-    pub(super) fn asked_before(&self, row: u32, node: NodeId, at: u64) -> u64 {
-        let job = &self.jobs[row as usize];
+    /// Returns the number of requests that the job issued to `node` before the one at `at`.
+    pub(super) fn request_index(&self, job_index: u32, node: NodeId, at: u64) -> u64 {
+        let job = &self.jobs[job_index as usize];
         match job.repeat.as_ref().map(|repeat| &repeat.every) {
             None => 0,
-            Some(Every::Period(period)) if !job.is_remembered() => {
+            Some(Interarrival::Period(period)) if !job.needs_counter() => {
                 (at - job.at.as_nanos()) / period.as_nanos()
             }
             Some(_) => {
-                let asked = self.asked.get(&(row, node));
-                asked.copied().unwrap_or_default()
+                let requests = self.request_counts.get(&(job_index, node));
+                requests.copied().unwrap_or_default()
             }
         }
     }
 
-    /// The gap before the request to a process that `n` have gone before.
-    fn gap(&self, law: &Sampler, stream: u64, node: NodeId, n: u64) -> Span {
-        // A lane a request; the draws of a process and a job have 2^32 of them.
+    /// Samples the interval before request `n` to a node.
+    fn sample_interval(
+        &self,
+        distribution: &Sampler,
+        stream: u64,
+        node: NodeId,
+        n: u64,
+    ) -> SimDuration {
+        // Each request uses one lane. The draws for a node and a job have 2^32 lanes.
         let draws = self
             .key
             .at(u64::from(node.0), stream.wrapping_add(n >> u32::BITS));
-        #[expect(clippy::cast_possible_truncation, reason = "the lower half is meant")]
+        #[expect(
+            clippy::cast_possible_truncation,
+            reason = "only the low 32 bits are needed"
+        )]
         let lane = n as u32;
-        law.sample(draws, lane)
+        distribution.sample(draws, lane)
     }
 }
 
-impl Timetable {
-    /// Does nobody know from the time how often a process has been asked?
-    fn is_remembered(&self) -> bool {
-        let is_drawn = |repeat: &Repeat| matches!(repeat.every, Every::Drawn { .. });
+impl JobSchedule {
+    /// Returns whether the request index must be stored because it cannot be computed from the time.
+    fn needs_counter(&self) -> bool {
+        let is_random = |repeat: &Repeat| matches!(repeat.every, Interarrival::Random { .. });
         let mut repeat = self.repeat.iter();
-        repeat.any(|repeat| is_drawn(repeat) || repeat.ramp.is_some())
+        repeat.any(|repeat| is_random(repeat) || repeat.ramp.is_some())
     }
 }
 
 impl Repeat {
-    /// Is a request made at `at` that `n` have gone before?
-    fn goes_on(&self, n: u64, at: u64) -> bool {
+    /// Returns whether request `n` at time `at` is within the count and the end time.
+    fn includes(&self, n: u64, at: u64) -> bool {
         n < self.count && at < self.until.as_nanos()
     }
 }
@@ -193,16 +214,24 @@ mod tests {
     const N1: NodeId = NodeId(1);
     const BEGIN: u64 = 5_000_000;
 
-    fn exponential(mean: Span) -> Sampler {
-        let (min, max) = (Span::ZERO, None);
-        let law = Delay::Exponential { mean, min, max };
-        law.sampler().unwrap()
+    fn exponential(mean: SimDuration) -> Sampler {
+        let (min, max) = (SimDuration::ZERO, None);
+        let distribution = Delay::Exponential { mean, min, max };
+        distribution.sampler().unwrap()
     }
 
-    fn drawn(law: Sampler, stream: u64, count: u64, until: Span) -> Timetable {
-        let every = Every::Drawn { law, stream };
-        Timetable {
-            at: Span::from_nanos(BEGIN),
+    fn random_job(
+        distribution: Sampler,
+        stream: u64,
+        count: u64,
+        until: SimDuration,
+    ) -> JobSchedule {
+        let every = Interarrival::Random {
+            distribution,
+            stream,
+        };
+        JobSchedule {
+            at: SimDuration::from_nanos(BEGIN),
             repeat: Some(Repeat {
                 every,
                 ramp: None,
@@ -213,66 +242,82 @@ mod tests {
         }
     }
 
-    /// When each process is asked, in ns, and how often it was before, if the job is known from `since` on.
-    fn asked(seed: u64, job: Timetable, since: u64) -> [Vec<(u64, u64)>; 2] {
+    /// Returns the time in nanoseconds and the index of every request to each node, for a job that is started at
+    /// `since`.
+    fn arrivals(seed: u64, job: JobSchedule, since: u64) -> [Vec<(u64, u64)>; 2] {
         let mut jobs = Workload::new(seed);
-        let row = jobs.add(job);
-        let due = jobs.begin(row, since);
-        let mut asked = [Vec::new(), Vec::new()];
+        let job_index = jobs.add(job);
+        let due = jobs.start(job_index, since);
+        let mut requests = [Vec::new(), Vec::new()];
         for (node, first) in due {
             let mut next = Some(first);
             while let Some(at) = next {
-                let (n, again) = jobs.due(row, node, at);
-                asked[node.index()].push((at, n));
-                next = again;
+                let (n, next_at) = jobs.advance(job_index, node, at);
+                requests[node.index()].push((at, n));
+                next = next_at;
             }
         }
-        asked
+        requests
     }
 
-    /// The gaps before the requests, in ns.
-    fn gaps(asked: &[(u64, u64)]) -> Vec<f64> {
+    /// Returns the interval before each request, in nanoseconds.
+    fn gaps(requests: &[(u64, u64)]) -> Vec<f64> {
         let mut last = BEGIN;
         let gap = |(at, _): &(u64, u64)| (at - std::mem::replace(&mut last, *at)) as f64;
-        asked.iter().map(gap).collect()
+        requests.iter().map(gap).collect()
     }
 
-    /// Of 10^5 exponential gaps mean and standard deviation are the mean of the law, to four standard errors; and the
-    /// gap before a request tells nothing of the next.
+    /// Over 10^5 exponential intervals, the sample mean and standard deviation match the distribution's mean within
+    /// four standard errors, and consecutive intervals are uncorrelated.
     #[test]
-    fn exponential_gaps_make_a_poisson_process() {
-        let mean = Span::from_millis(10);
+    fn exponential_intervals_form_a_poisson_process() {
+        let mean = SimDuration::from_millis(10);
         for seed in [1, 2] {
-            let job = drawn(exponential(mean), 7, 100_000, Span::MAX);
-            for asked in asked(seed, job, 0) {
-                let numbers = asked.iter().map(|(_, n)| *n);
-                assert!(numbers.eq(0..100_000), "every request has its number");
-                let gaps = gaps(&asked);
+            let job = random_job(exponential(mean), 7, 100_000, SimDuration::MAX);
+            for requests in arrivals(seed, job, 0) {
+                let numbers = requests.iter().map(|(_, n)| *n);
+                assert!(
+                    numbers.eq(0..100_000),
+                    "requests should be numbered consecutively"
+                );
+                let gaps = gaps(&requests);
                 let (count, expected) = (gaps.len() as f64, mean.as_nanos() as f64);
                 let average = gaps.iter().sum::<f64>() / count;
-                // The mean of n gaps spreads by 1 / sqrt(n), their variance by sqrt(8 / n), neighbours by 1 / sqrt(n).
+                // For n samples, the relative standard error is 1 / sqrt(n) for the mean and sqrt(8 / n) for the
+                // variance. The standard error of the lag-1 autocorrelation is 1 / sqrt(n).
                 let error = 4.0 / count.sqrt();
                 assert!(
                     (average / expected - 1.0).abs() < error,
                     "{seed}: {average}"
                 );
-                let off = |gap: &f64| gap - average;
-                let variance = gaps.iter().map(|gap| off(gap) * off(gap)).sum::<f64>() / count;
+                let deviation = |gap: &f64| gap - average;
+                let variance = gaps
+                    .iter()
+                    .map(|gap| deviation(gap) * deviation(gap))
+                    .sum::<f64>()
+                    / count;
                 let relative = variance / (expected * expected);
                 assert!((relative - 1.0).abs() < error * 8_f64.sqrt(), "{relative}");
-                let pairs = gaps.windows(2).map(|pair| off(&pair[0]) * off(&pair[1]));
+                let pairs = gaps
+                    .windows(2)
+                    .map(|pair| deviation(&pair[0]) * deviation(&pair[1]));
                 let correlation = pairs.sum::<f64>() / count / variance;
                 assert!(correlation.abs() < error, "{seed}: {correlation}");
             }
         }
     }
 
-    /// The gaps depend on the seed, the process and the job, and on nothing else.
+    /// The intervals depend only on the seed, the node and the job.
     #[test]
-    fn every_process_of_a_job_has_gaps_of_its_own() {
+    fn intervals_are_independent_per_node_and_job() {
         let run = |seed, stream, count| {
-            let job = drawn(exponential(Span::from_millis(1)), stream, count, Span::MAX);
-            asked(seed, job, 0)
+            let job = random_job(
+                exponential(SimDuration::from_millis(1)),
+                stream,
+                count,
+                SimDuration::MAX,
+            );
+            arrivals(seed, job, 0)
         };
         let [first, second] = run(3, 9, 50);
         assert_ne!(first, second);
@@ -282,38 +327,39 @@ mod tests {
         assert_ne!(run(3, 10, 50)[0], first);
     }
 
-    /// A part of a cluster that starts later goes on where an earlier life of it would be, with the same numbers.
+    /// An engine instance that starts late continues with the same request times and indices as one that ran from the
+    /// start.
     #[test]
-    fn who_comes_later_misses_what_was_before() {
-        let (ms, until) = (Span::from_millis(1), Span::from_millis(45));
-        let period = Timetable {
+    fn late_start_skips_earlier_requests() {
+        let (ms, until) = (SimDuration::from_millis(1), SimDuration::from_millis(45));
+        let period = JobSchedule {
             repeat: Some(Repeat {
                 count: 30,
-                ..Repeat::period(ms, until)
+                ..Repeat::periodic(ms, until)
             }),
-            ..drawn(exponential(ms), 0, 0, until)
+            ..random_job(exponential(ms), 0, 0, until)
         };
-        for job in [drawn(exponential(ms), 1, 30, until), period] {
-            let whole = asked(6, job.clone(), 0);
+        for job in [random_job(exponential(ms), 1, 30, until), period] {
+            let full_run = arrivals(6, job.clone(), 0);
             for since in [0, BEGIN, BEGIN + 1, 17_000_000, 17_500_000, 44_999_999] {
-                let rest = whole.clone().map(|asked| {
-                    let rest = asked.into_iter().filter(|(at, _)| *at >= since);
+                let rest = full_run.clone().map(|requests| {
+                    let rest = requests.into_iter().filter(|(at, _)| *at >= since);
                     rest.collect::<Vec<_>>()
                 });
-                assert_eq!(asked(6, job.clone(), since), rest, "{since}");
+                assert_eq!(arrivals(6, job.clone(), since), rest, "{since}");
             }
         }
     }
 
     #[test]
-    fn a_job_ends_at_its_count_or_before_its_end() {
-        let ms = Span::from_millis(1);
+    fn job_stops_at_count_or_end_time() {
+        let ms = SimDuration::from_millis(1);
         let fixed = Delay::Fixed(ms).sampler().unwrap();
-        let asked_of = |repeat: Repeat| {
-            let job = drawn(fixed.clone(), 0, 0, ms);
-            let [first, _] = asked(
+        let arrival_millis = |repeat: Repeat| {
+            let job = random_job(fixed.clone(), 0, 0, ms);
+            let [first, _] = arrivals(
                 1,
-                Timetable {
+                JobSchedule {
                     repeat: Some(repeat),
                     ..job
                 },
@@ -325,17 +371,20 @@ mod tests {
                 .collect::<Vec<_>>()
         };
         let count = |count, repeat| Repeat { count, ..repeat };
-        let period = Repeat::period(ms, Span::from_millis(8));
-        assert_eq!(asked_of(period.clone()), [5, 6, 7]);
-        assert_eq!(asked_of(count(2, period.clone())), [5, 6]);
-        // A drawn gap, though it is always the same, comes before the first request as well.
-        let every = Every::Drawn {
-            law: fixed.clone(),
+        let period = Repeat::periodic(ms, SimDuration::from_millis(8));
+        assert_eq!(arrival_millis(period.clone()), [5, 6, 7]);
+        assert_eq!(arrival_millis(count(2, period.clone())), [5, 6]);
+        // A sampled interval also precedes the first request, even if the distribution is constant.
+        let every = Interarrival::Random {
+            distribution: fixed.clone(),
             stream: 0,
         };
         let drawn = Repeat { every, ..period };
-        assert_eq!(asked_of(drawn.clone()), [6, 7]);
-        assert_eq!(asked_of(count(1, drawn)), [6]);
-        assert_eq!(asked_of(Repeat::period(ms, Span::from_millis(5))), []);
+        assert_eq!(arrival_millis(drawn.clone()), [6, 7]);
+        assert_eq!(arrival_millis(count(1, drawn)), [6]);
+        assert_eq!(
+            arrival_millis(Repeat::periodic(ms, SimDuration::from_millis(5))),
+            []
+        );
     }
 }

@@ -1,19 +1,20 @@
-//! Why something happened: the causal past of an event, and nothing else.
+//! Extracts the causal chain that led to an event.
 //!
-//! An event has at most one direct cause (the event that sent, armed or requested it). What a process did before on
-//! the same node may have mattered too, but nobody recorded that it did; so the chain is a lower bound of
-//! happens-before, and the shortest true story.
+//! Each event has at most one direct cause: the event that sent the message, armed the timer or issued the request.
+//! Earlier events on the same node may also have mattered, but that dependency is not recorded. The chain is therefore
+//! a subset of the happens-before relation.
 
-use super::{Record, Trace};
+use super::{Trace, TraceEvent};
 
-/// The chain of causes that ends in the event `id`, oldest first; empty if that event was not recorded.
+/// Returns the causal chain that ends at the event `id`, oldest first. The chain is empty if that event was not
+/// recorded.
 #[must_use]
-pub fn of(trace: &Trace, id: u64) -> Vec<&Record> {
+pub fn causal_chain(trace: &Trace, id: u64) -> Vec<&TraceEvent> {
     let mut chain = Vec::new();
     let mut next = trace.get(id);
     while let Some(record) = next {
         chain.push(record);
-        // A cause is always older, so this ends.
+        // A cause always has a smaller ID, so the loop terminates.
         next = trace.get(record.cause).filter(|cause| cause.id < record.id);
     }
     chain.reverse();

@@ -1,31 +1,32 @@
-//! Clocks of a trace: logical time of its events, found from outside, whatever protocol it shows.
+//! Computes Lamport and vector timestamps for the events of a trace, independently of the protocol.
 //!
-//! Happens-before (Lamport 1978) is the order of the events of each process, and of each receipt after its send. From that
-//! every event gets Lamport's number, or the vector that tells order from concurrency (Fidge 1988, Mattern 1989). Time goes
-//! on from one life of a process to the next. What befalls messages on their way, and what faults do to the cluster, is no
-//! event of any process and has no time. Timers and writes have one if they were recorded.
+//! Happens-before (Lamport 1978) orders the events of each node, and orders each send before its receive. Vector
+//! timestamps (Fidge 1988, Mattern 1989) also distinguish ordered events from concurrent ones.
+//!
+//! A node's clock continues across restarts. Network events, such as drops, and cluster-wide faults belong to no node
+//! and have no timestamp. Timer and disk events have a timestamp if they were recorded.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 
-use super::{Record, Trace, What};
+use super::{Trace, TraceEvent, TraceEventKind};
 use crate::kernel::id::NodeId;
 
-/// Logical time of a process, from which that of its events is made.
-pub trait Time: Clone + Default + Display {
-    /// One more event of `node`.
-    fn count(&mut self, node: NodeId);
-    /// Takes in all that `other` knows.
+/// A logical timestamp, which also serves as the state of a node's logical clock.
+pub trait LogicalTimestamp: Clone + Default + Display {
+    /// Advances the clock for one event on `node`.
+    fn tick(&mut self, node: NodeId);
+    /// Merges in the timestamp of a received message.
     fn merge(&mut self, other: &Self);
 }
 
-/// Lamport's number: smaller for whatever happened before.
+/// A Lamport timestamp. If one event happens before another, its timestamp is smaller.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Lamport(pub u64);
+pub struct LamportTimestamp(pub u64);
 
-impl Time for Lamport {
-    fn count(&mut self, _: NodeId) {
+impl LogicalTimestamp for LamportTimestamp {
+    fn tick(&mut self, _: NodeId) {
         self.0 += 1;
     }
 
@@ -34,37 +35,37 @@ impl Time for Lamport {
     }
 }
 
-impl Display for Lamport {
+impl Display for LamportTimestamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
     }
 }
 
-/// A vector: how many events of each process are known, without those of which none is.
+/// A sparse vector timestamp: the number of events of each node in the causal past. Zero entries are omitted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Vector(BTreeMap<NodeId, u64>);
+pub struct VectorTimestamp(BTreeMap<NodeId, u64>);
 
-impl Vector {
-    /// How many events of `node` are known.
+impl VectorTimestamp {
+    /// Returns the entry for `node`.
     #[must_use]
-    pub fn of(&self, node: NodeId) -> u64 {
+    pub fn get(&self, node: NodeId) -> u64 {
         self.0.get(&node).copied().unwrap_or(0)
     }
 
-    /// The processes of which events are known, and how many.
-    pub fn counts(&self) -> impl Iterator<Item = (NodeId, u64)> + '_ {
+    /// Returns the nonzero entries.
+    pub fn entries(&self) -> impl Iterator<Item = (NodeId, u64)> + '_ {
         self.0.iter().map(|(node, count)| (*node, *count))
     }
 
-    fn covers(&self, other: &Vector) -> bool {
-        other.counts().all(|(node, count)| self.of(node) >= count)
+    fn dominates(&self, other: &VectorTimestamp) -> bool {
+        other.entries().all(|(node, count)| self.get(node) >= count)
     }
 }
 
-/// Less for what happened before; nothing for what is concurrent.
-impl PartialOrd for Vector {
-    fn partial_cmp(&self, other: &Vector) -> Option<Ordering> {
-        match (self.covers(other), other.covers(self)) {
+/// Orders timestamps by happens-before. Concurrent timestamps are incomparable.
+impl PartialOrd for VectorTimestamp {
+    fn partial_cmp(&self, other: &VectorTimestamp) -> Option<Ordering> {
+        match (self.dominates(other), other.dominates(self)) {
             (true, true) => Some(Ordering::Equal),
             (true, false) => Some(Ordering::Greater),
             (false, true) => Some(Ordering::Less),
@@ -73,115 +74,115 @@ impl PartialOrd for Vector {
     }
 }
 
-impl Time for Vector {
-    fn count(&mut self, node: NodeId) {
+impl LogicalTimestamp for VectorTimestamp {
+    fn tick(&mut self, node: NodeId) {
         *self.0.entry(node).or_insert(0) += 1;
     }
 
     fn merge(&mut self, other: &Self) {
-        for (node, count) in other.counts() {
+        for (node, count) in other.entries() {
             let known = self.0.entry(node).or_insert(0);
             *known = count.max(*known);
         }
     }
 }
 
-impl Display for Vector {
+impl Display for VectorTimestamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("[")?;
-        for (place, (node, count)) in self.counts().enumerate() {
-            let comma = if place == 0 { "" } else { ", " };
+        for (index, (node, count)) in self.entries().enumerate() {
+            let comma = if index == 0 { "" } else { ", " };
             write!(f, "{comma}{node}:{count}")?;
         }
         f.write_str("]")
     }
 }
 
-/// Is this an event of the process at whose line it stands?
+/// Returns whether this kind of event occurs on a node, rather than in the network or the scenario.
 #[must_use]
-pub const fn is_of_process(what: &What) -> bool {
-    match what {
-        What::Request(_)
-        | What::Deliver(_)
-        | What::Send { .. }
-        | What::Recv { .. }
-        | What::Crash(_)
-        | What::Recover(_)
-        | What::Away(_)
-        | What::Join(_)
-        | What::Panic
-        | What::Arm(..)
-        | What::Disarm(_)
-        | What::Timer(_)
-        | What::Persist(_)
-        | What::Mark(_) => true,
-        What::Drop { .. }
-        | What::Duplicate { .. }
-        | What::Corrupt { .. }
-        | What::Hold { .. }
-        | What::Skip(_)
-        | What::Fault(_)
-        | What::Over(_) => false,
+pub const fn is_node_event(kind: &TraceEventKind) -> bool {
+    match kind {
+        TraceEventKind::Request(_)
+        | TraceEventKind::Deliver(_)
+        | TraceEventKind::Send { .. }
+        | TraceEventKind::Recv { .. }
+        | TraceEventKind::Crash(_)
+        | TraceEventKind::Recover(_)
+        | TraceEventKind::Away(_)
+        | TraceEventKind::Join(_)
+        | TraceEventKind::Panic
+        | TraceEventKind::Arm(..)
+        | TraceEventKind::Disarm(_)
+        | TraceEventKind::Timer(_)
+        | TraceEventKind::Persist(_)
+        | TraceEventKind::Mark(_) => true,
+        TraceEventKind::Drop { .. }
+        | TraceEventKind::Duplicate { .. }
+        | TraceEventKind::Corrupt { .. }
+        | TraceEventKind::Hold { .. }
+        | TraceEventKind::Skip(_)
+        | TraceEventKind::Fault(_)
+        | TraceEventKind::Over(_) => false,
     }
 }
 
-/// The events of a trace in order, each with its time; `None` for what is no event of a process.
+/// Returns the events of a trace in order, each with its timestamp. Events that do not occur on a node have `None`.
 ///
-/// An event that does not `count` passes on what is known and adds nothing: so clocks count the events of a selection, and
-/// tell their order all the same.
-pub fn of_events<'a, T: Time>(
+/// Events for which `counts` returns `false` propagate timestamps but do not advance the clock. The clocks then count
+/// only the selected events and still order them correctly.
+pub fn timestamps<'a, T: LogicalTimestamp>(
     trace: &'a Trace,
-    counts: impl Fn(&Record) -> bool + 'a,
-) -> impl Iterator<Item = (&'a Record, Option<T>)> {
-    let mut clocks = Clocks::<T> {
-        of: BTreeMap::new(),
+    counts: impl Fn(&TraceEvent) -> bool + 'a,
+) -> impl Iterator<Item = (&'a TraceEvent, Option<T>)> {
+    let mut clocks = ClockState::<T> {
+        by_node: BTreeMap::new(),
         sent: BTreeMap::new(),
-        awaited: receipts(trace),
+        remaining_receives: receive_counts(trace),
     };
     trace.records.iter().map(move |record| {
-        let time = is_of_process(&record.what).then(|| clocks.pass(record, counts(record)));
+        let time = is_node_event(&record.what).then(|| clocks.advance(record, counts(record)));
         (record, time)
     })
 }
 
-/// How often each message was received.
-fn receipts(trace: &Trace) -> BTreeMap<u64, u64> {
+/// Returns the number of times that each message was received.
+fn receive_counts(trace: &Trace) -> BTreeMap<u64, u64> {
     let mut receipts = BTreeMap::new();
     for record in &trace.records {
-        if let What::Recv { msg, .. } = record.what {
+        if let TraceEventKind::Recv { msg, .. } = record.what {
             *receipts.entry(msg).or_insert(0) += 1;
         }
     }
     receipts
 }
 
-/// The clocks of all processes, and of the messages that will yet be received.
-struct Clocks<T> {
-    of: BTreeMap<NodeId, T>,
+/// The clocks of all nodes, and the timestamps of the messages that will still be received.
+struct ClockState<T> {
+    by_node: BTreeMap<NodeId, T>,
     sent: BTreeMap<u64, T>,
-    awaited: BTreeMap<u64, u64>,
+    remaining_receives: BTreeMap<u64, u64>,
 }
 
-impl<T: Time> Clocks<T> {
-    fn pass(&mut self, record: &Record, counts: bool) -> T {
-        let clock = self.of.entry(record.node).or_default();
-        if let What::Recv { msg, .. } = record.what {
-            // A message that came from outside of the trace tells nothing.
+impl<T: LogicalTimestamp> ClockState<T> {
+    fn advance(&mut self, record: &TraceEvent, counts: bool) -> T {
+        let clock = self.by_node.entry(record.node).or_default();
+        if let TraceEventKind::Recv { msg, .. } = record.what {
+            // A message whose send is not in the trace has no timestamp to merge.
             if let Some(sent) = self.sent.get(&msg) {
                 clock.merge(sent);
             }
-            let left = self.awaited.entry(msg).or_insert(1);
-            *left -= 1;
-            if *left == 0 {
-                self.awaited.remove(&msg);
+            let remaining = self.remaining_receives.entry(msg).or_insert(1);
+            *remaining -= 1;
+            if *remaining == 0 {
+                self.remaining_receives.remove(&msg);
                 self.sent.remove(&msg);
             }
         }
         if counts {
-            clock.count(record.node);
+            clock.tick(record.node);
         }
         match record.what {
-            What::Send { msg, .. } if self.awaited.contains_key(&msg) => {
+            TraceEventKind::Send { msg, .. } if self.remaining_receives.contains_key(&msg) => {
                 self.sent.insert(msg, clock.clone());
             }
             _ => (),
@@ -198,13 +199,13 @@ mod tests {
 
     const TEXT: TextId = TextId(0);
 
-    fn trace(events: &[(u32, What)]) -> Trace {
-        let record = |(id, (node, what)): (u64, &(u32, What))| Record {
+    fn trace(events: &[(u32, TraceEventKind)]) -> Trace {
+        let record = |(id, (node, kind)): (u64, &(u32, TraceEventKind))| TraceEvent {
             id,
             cause: 0,
             at: SimTime::ZERO,
             node: NodeId(*node),
-            what: *what,
+            what: *kind,
         };
         Trace {
             records: (1..).zip(events).map(record).collect(),
@@ -212,16 +213,16 @@ mod tests {
         }
     }
 
-    fn send(msg: u64, to: u32) -> What {
-        What::Send {
+    fn send(msg: u64, to: u32) -> TraceEventKind {
+        TraceEventKind::Send {
             msg,
             to: NodeId(to),
             text: TEXT,
         }
     }
 
-    fn recv(msg: u64, from: u32) -> What {
-        What::Recv {
+    fn recv(msg: u64, from: u32) -> TraceEventKind {
+        TraceEventKind::Recv {
             msg,
             from: NodeId(from),
             sent: SimTime::ZERO,
@@ -229,19 +230,19 @@ mod tests {
         }
     }
 
-    fn times<T: Time>(trace: &Trace) -> Vec<String> {
-        of_events::<T>(trace, |_| true)
+    fn times<T: LogicalTimestamp>(trace: &Trace) -> Vec<String> {
+        timestamps::<T>(trace, |_| true)
             .map(|(_, time)| time.map_or("-".into(), |time| time.to_string()))
             .collect()
     }
 
-    /// A message that is duplicated, one that is lost, and a process that hears of neither.
-    fn story() -> Trace {
+    /// Returns a trace with one duplicated message, one lost message and one node that receives neither.
+    fn example_trace() -> Trace {
         trace(&[
             (0, send(1, 1)),
             (
                 0,
-                What::Duplicate {
+                TraceEventKind::Duplicate {
                     msg: 1,
                     to: NodeId(1),
                     text: TEXT,
@@ -250,15 +251,18 @@ mod tests {
             ),
             (0, send(2, 2)),
             (1, recv(1, 0)),
-            (2, What::Mark(TEXT)),
+            (2, TraceEventKind::Mark(TEXT)),
             (1, recv(1, 0)),
         ])
     }
 
     #[test]
-    fn processes_and_messages_make_time_and_the_network_makes_none() {
-        let story = story();
-        assert_eq!(times::<Lamport>(&story), ["1", "-", "2", "2", "1", "3"]);
+    fn only_node_events_get_timestamps() {
+        let story = example_trace();
+        assert_eq!(
+            times::<LamportTimestamp>(&story),
+            ["1", "-", "2", "2", "1", "3"]
+        );
         let vectors = [
             "[n0:1]",
             "-",
@@ -267,13 +271,13 @@ mod tests {
             "[n2:1]",
             "[n0:1, n1:2]",
         ];
-        assert_eq!(times::<Vector>(&story), vectors);
+        assert_eq!(times::<VectorTimestamp>(&story), vectors);
     }
 
     #[test]
-    fn vectors_tell_order_from_concurrency() {
-        let story = story();
-        let times: Vec<Vector> = of_events(&story, |_| true)
+    fn vector_timestamps_detect_concurrency() {
+        let story = example_trace();
+        let times: Vec<VectorTimestamp> = timestamps(&story, |_| true)
             .filter_map(|(_, time)| time)
             .collect();
         assert_eq!(times[0].partial_cmp(&times[2]), Some(Ordering::Less));
@@ -282,18 +286,18 @@ mod tests {
         assert_eq!(times[3].partial_cmp(&times[0]), None);
     }
 
-    /// What is left out still carries what it has heard.
+    /// Filtered-out events still propagate causality.
     #[test]
-    fn events_that_do_not_count_pass_on_what_is_known() {
+    fn filtered_events_propagate_causality() {
         let events = [
-            (0, What::Mark(TEXT)),
+            (0, TraceEventKind::Mark(TEXT)),
             (0, send(1, 1)),
             (1, recv(1, 0)),
-            (1, What::Mark(TEXT)),
+            (1, TraceEventKind::Mark(TEXT)),
         ];
         let trace = trace(&events);
-        let marks = |record: &Record| matches!(record.what, What::Mark(_));
-        let last = of_events::<Vector>(&trace, marks).last();
+        let marks = |record: &TraceEvent| matches!(record.what, TraceEventKind::Mark(_));
+        let last = timestamps::<VectorTimestamp>(&trace, marks).last();
         let time = last.and_then(|(_, time)| time).map(|time| time.to_string());
         assert_eq!(time.as_deref(), Some("[n0:1, n1:1]"));
     }

@@ -1,24 +1,25 @@
-//! A trace as a table: a row an event, the same columns for all kinds, empty where a kind has none. Times are integer nanoseconds.
+//! Exports a trace as CSV, with one row per event. Columns that do not apply to an event are empty. Times are integer
+//! nanoseconds.
 
 use std::fmt::{self, Display, Write};
 
-use super::{Record, Trace};
+use super::{Trace, TraceEvent};
 use crate::kernel::id::NodeId;
-use crate::kernel::time::Span;
+use crate::kernel::time::SimDuration;
 
-/// The names of the columns.
-pub const HEAD: &str = "id,cause,t_ns,node,kind,text,msg,peer,fault,why,span_ns\n";
+/// The header row.
+pub const HEADER: &str = "id,cause,t_ns,node,kind,text,msg,peer,fault,why,span_ns\n";
 
-/// Writes one event as a row, with its end of line.
+/// Writes one event as a row, including the newline.
 ///
 /// # Errors
-/// Those of `out`.
-pub fn write(out: &mut impl Write, trace: &Trace, record: &Record) -> fmt::Result {
-    let facts = record.what.facts();
-    let some = |value: Option<&dyn Display>| value.map(ToString::to_string).unwrap_or_default();
+/// Returns any error from `out`.
+pub fn write(out: &mut impl Write, trace: &Trace, record: &TraceEvent) -> fmt::Result {
+    let fields = record.what.fields();
+    let cell = |value: Option<&dyn Display>| value.map(ToString::to_string).unwrap_or_default();
     let node = (record.node != NodeId::ALL).then_some(&record.node.0 as &dyn Display);
     let cause = (record.cause > 0).then_some(&record.cause as &dyn Display);
-    let text = facts.text.map_or("", |text| trace.text(text));
+    let text = fields.text.map_or("", |text| trace.text(text));
     let quoted = match text.contains(['"', ',', '\n', '\r']) {
         true => format!("\"{}\"", text.replace('"', "\"\"")),
         false => text.to_owned(),
@@ -27,18 +28,18 @@ pub fn write(out: &mut impl Write, trace: &Trace, record: &Record) -> fmt::Resul
         out,
         "{},{},{},{},{},{quoted},{},{},{},{},{}",
         record.id,
-        some(cause),
+        cell(cause),
         record.at.as_nanos(),
-        some(node),
+        cell(node),
         record.what.kind(),
-        some(facts.msg.as_ref().map(|msg| msg as &dyn Display)),
-        some(facts.peer.as_ref().map(|peer| &peer.0 as &dyn Display)),
-        facts.fault.map_or("", |fault| trace.fault_id(fault)),
-        facts.why.map_or("", |why| why.word()),
-        some(
-            facts
-                .span
-                .map(Span::as_nanos)
+        cell(fields.msg.as_ref().map(|msg| msg as &dyn Display)),
+        cell(fields.peer.as_ref().map(|peer| &peer.0 as &dyn Display)),
+        fields.fault.map_or("", |fault| trace.fault_id(fault)),
+        fields.reason.map_or("", |reason| reason.as_str()),
+        cell(
+            fields
+                .duration
+                .map(SimDuration::as_nanos)
                 .as_ref()
                 .map(|span| span as &dyn Display)
         ),
@@ -49,21 +50,21 @@ pub fn write(out: &mut impl Write, trace: &Trace, record: &Record) -> fmt::Resul
 mod tests {
     use super::*;
     use crate::kernel::time::SimTime;
-    use crate::trace::{TextId, What, WhyDropped};
+    use crate::trace::{DropReason, TextId, TraceEventKind};
 
     #[test]
     fn every_kind_has_the_same_columns() {
         let (text, peer) = (TextId(0), NodeId(2));
-        let why = WhyDropped::Cut(0);
+        let reason = DropReason::Cut(0);
         let events = [
-            What::Request(text),
-            What::Drop {
+            TraceEventKind::Request(text),
+            TraceEventKind::Drop {
                 msg: 3,
                 peer,
                 text,
-                why,
+                why: reason,
             },
-            What::Arm(text, Span::from_nanos(5)),
+            TraceEventKind::Arm(text, SimDuration::from_nanos(5)),
         ];
         let trace = Trace {
             texts: vec!["a, \"b\"".into()],
@@ -71,19 +72,19 @@ mod tests {
             ..Trace::default()
         };
         let mut table = String::new();
-        for (id, what) in (1..).zip(events) {
-            let record = Record {
+        for (id, kind) in (1..).zip(events) {
+            let record = TraceEvent {
                 id,
                 cause: id - 1,
                 at: SimTime::from_nanos(9),
                 node: NodeId(1),
-                what,
+                what: kind,
             };
-            write(&mut table, &trace, &record).expect("a text takes everything");
+            write(&mut table, &trace, &record).expect("writing to a String cannot fail");
         }
-        let said = "\"a, \"\"b\"\"\"";
+        let quoted = "\"a, \"\"b\"\"\"";
         let rows = format!(
-            "1,,9,1,request,{said},,,,,\n2,1,9,1,drop,{said},3,2,faults[0],cut,\n3,2,9,1,arm,{said},,,,,5\n"
+            "1,,9,1,request,{quoted},,,,,\n2,1,9,1,drop,{quoted},3,2,faults[0],cut,\n3,2,9,1,arm,{quoted},,,,,5\n"
         );
         assert_eq!(table, rows);
     }

@@ -1,59 +1,65 @@
-//! Where two runs part: the first thing that a process did or heard in one of them and not in the other.
+//! Finds the first point at which two runs diverge.
 //!
-//! Other seeds give other delays from the first message on. So times and numbers of messages do not count, and each process is
-//! compared with itself: two runs are the same until one of its processes sees or does something else than in the other run.
+//! Different seeds give different delays from the first message on, so the comparison ignores times and message
+//! numbers. It compares the event sequence of each node with that of the same node in the other run.
 
 use std::collections::BTreeMap;
 
-use super::{Record, Trace, What, text};
+use super::{Trace, TraceEvent, TraceEventKind, text};
 use crate::kernel::id::NodeId;
 use crate::kernel::time::SimTime;
 
-/// The first events that are different, one of each run; `None` where that process does nothing any more. Nothing if no process
-/// sees a difference.
+/// Returns the earliest pair of differing events, one from each run, or `None` if every node has the same events in
+/// both runs. An element of the pair is `None` if the node has no further events in that run.
 #[must_use]
-pub fn first_difference<'t>(one: &'t Trace, other: &'t Trace) -> Option<[Option<&'t Record>; 2]> {
-    let (ones, mut others) = (by_node(one), by_node(other));
-    let mut first: Option<[Option<&Record>; 2]> = None;
-    let mut consider = |pair: [Option<&'t Record>; 2]| {
-        // The earliest in either run: what comes later may follow from it.
-        let at = |pair: &[Option<&Record>; 2]| pair.iter().flatten().map(|it| it.at).min();
-        if first.as_ref().is_none_or(|known| at(&pair) < at(known)) {
+pub fn first_difference<'t>(
+    one: &'t Trace,
+    other: &'t Trace,
+) -> Option<[Option<&'t TraceEvent>; 2]> {
+    let (first_by_node, mut second_by_node) = (by_node(one), by_node(other));
+    let mut first: Option<[Option<&TraceEvent>; 2]> = None;
+    let mut consider = |pair: [Option<&'t TraceEvent>; 2]| {
+        // Keep the earliest difference in either run, because later ones may be its consequences.
+        let at = |pair: &[Option<&TraceEvent>; 2]| pair.iter().flatten().map(|it| it.at).min();
+        if first
+            .as_ref()
+            .is_none_or(|earliest| at(&pair) < at(earliest))
+        {
             first = Some(pair);
         }
     };
-    for (node, mine) in ones {
-        let theirs = others.remove(&node).unwrap_or_default();
+    for (node, mine) in first_by_node {
+        let theirs = second_by_node.remove(&node).unwrap_or_default();
         let same =
-            |(x, y): &(&&Record, &&Record)| without_numbers(one, x) == without_numbers(other, y);
-        let place = mine.iter().zip(&theirs).take_while(same).count();
-        let pair = [mine.get(place).copied(), theirs.get(place).copied()];
+            |(x, y): &(&&TraceEvent, &&TraceEvent)| normalized(one, x) == normalized(other, y);
+        let index = mine.iter().zip(&theirs).take_while(same).count();
+        let pair = [mine.get(index).copied(), theirs.get(index).copied()];
         if pair.iter().any(Option::is_some) {
             consider(pair);
         }
     }
-    for theirs in others.values() {
+    for theirs in second_by_node.values() {
         consider([None, theirs.first().copied()]);
     }
     first
 }
 
-fn by_node(trace: &Trace) -> BTreeMap<NodeId, Vec<&Record>> {
-    let mut all: BTreeMap<_, Vec<&Record>> = BTreeMap::new();
+fn by_node(trace: &Trace) -> BTreeMap<NodeId, Vec<&TraceEvent>> {
+    let mut all: BTreeMap<_, Vec<&TraceEvent>> = BTreeMap::new();
     for record in &trace.records {
         all.entry(record.node).or_default().push(record);
     }
     all
 }
 
-/// What happened, without when, and without what only counts how much happened before.
-fn without_numbers(trace: &Trace, record: &Record) -> String {
+/// Formats an event with its times and message number set to zero.
+fn normalized(trace: &Trace, record: &TraceEvent) -> String {
     let mut record = *record;
     record.at = SimTime::ZERO;
     if let Some(msg) = record.what.msg_mut() {
         *msg = 0;
     }
-    if let What::Recv { sent, .. } = &mut record.what {
+    if let TraceEventKind::Recv { sent, .. } = &mut record.what {
         *sent = SimTime::ZERO;
     }
     text::line(trace, &record).to_string()
@@ -64,35 +70,35 @@ mod tests {
     use super::*;
     use crate::trace::TextId;
 
-    /// Node 0 asks nodes 1 and 2, which answer in this order.
-    fn run(delays: [u64; 2], answers: &[u32]) -> Trace {
+    /// Returns a trace in which node 0 sends to nodes 1 and 2 and receives their responses in the given order.
+    fn run(delays: [u64; 2], responders: &[u32]) -> Trace {
         let text = TextId(0);
         let mut records = vec![];
-        let mut add = |at: u64, node: u32, what: What| {
+        let mut add = |at: u64, node: u32, kind: TraceEventKind| {
             let id = records.len() as u64 + 1;
             let (at, node) = (SimTime::from_nanos(at), NodeId(node));
-            records.push(Record {
+            records.push(TraceEvent {
                 id,
                 cause: 0,
                 at,
                 node,
-                what,
+                what: kind,
             });
         };
         for (to, msg) in [(1, 1), (2, 2)] {
             let to = NodeId(to);
-            add(0, 0, What::Send { msg, to, text });
+            add(0, 0, TraceEventKind::Send { msg, to, text });
         }
-        for (place, from) in answers.iter().enumerate() {
+        for (index, from) in responders.iter().enumerate() {
             let (from, sent) = (NodeId(*from), SimTime::ZERO);
-            let msg = place as u64 + 3;
-            let what = What::Recv {
+            let msg = index as u64 + 3;
+            let kind = TraceEventKind::Recv {
                 msg,
                 from,
                 sent,
                 text,
             };
-            add(delays[place], 0, what);
+            add(delays[index], 0, kind);
         }
         let texts = vec!["Ask".into()];
         Trace {
@@ -103,11 +109,12 @@ mod tests {
     }
 
     #[test]
-    fn times_make_no_difference_and_order_does() {
+    fn ignores_timing_but_detects_reordering() {
         let (quick, slow) = (run([5, 7], &[1, 2]), run([50, 90], &[1, 2]));
         assert_eq!(first_difference(&quick, &slow), None);
-        let turned = run([6, 8], &[2, 1]);
-        let ids = first_difference(&quick, &turned).map(|pair| pair.map(|it| it.map(|it| it.id)));
+        let reordered = run([6, 8], &[2, 1]);
+        let ids =
+            first_difference(&quick, &reordered).map(|pair| pair.map(|it| it.map(|it| it.id)));
         assert_eq!(ids, Some([Some(3), Some(3)]));
         let silent = run([6, 0], &[1]);
         let ids = first_difference(&quick, &silent).map(|pair| pair.map(|it| it.map(|it| it.id)));

@@ -1,18 +1,18 @@
-//! A trace as JSON Lines: one object an event, times in integer nanoseconds.
+//! Exports a trace as JSON Lines, with one object per event. Times are integer nanoseconds.
 //!
-//! Every line has `id`, `cause` (null if the scenario itself was the cause), `t` (virtual ns), `node` and `kind`;
-//! further fields depend on the kind: `text`, `msg`, `to`, `from`, `sent`, `why`, `fault`, `span`.
+//! Every object has the fields `id`, `cause` (null if the scenario caused the event), `t` (virtual time), `node` and
+//! `kind`. Depending on the kind, it also has `text`, `msg`, `to`, `from`, `sent`, `why`, `fault` or `span`.
 
 use std::fmt::{self, Write};
 
-use super::{Record, Trace, What};
+use super::{Trace, TraceEvent, TraceEventKind};
 use crate::kernel::id::NodeId;
 
-/// Writes one event as a JSON object, without the end of line.
+/// Writes one event as a JSON object, without a newline.
 ///
 /// # Errors
-/// Those of `out`.
-pub fn write(out: &mut impl Write, trace: &Trace, record: &Record) -> fmt::Result {
+/// Returns any error from `out`.
+pub fn write(out: &mut impl Write, trace: &Trace, record: &TraceEvent) -> fmt::Result {
     write!(out, "{{\"id\":{},\"cause\":", record.id)?;
     if record.cause == 0 {
         out.write_str("null")?
@@ -27,46 +27,46 @@ pub fn write(out: &mut impl Write, trace: &Trace, record: &Record) -> fmt::Resul
     }
     write!(out, ",\"kind\":\"{}\"", record.what.kind())?;
     match record.what {
-        What::Request(text)
-        | What::Skip(text)
-        | What::Deliver(text)
-        | What::Disarm(text)
-        | What::Timer(text)
-        | What::Persist(text)
-        | What::Mark(text) => {
-            string(out, "text", trace.text(text))?;
+        TraceEventKind::Request(text)
+        | TraceEventKind::Skip(text)
+        | TraceEventKind::Deliver(text)
+        | TraceEventKind::Disarm(text)
+        | TraceEventKind::Timer(text)
+        | TraceEventKind::Persist(text)
+        | TraceEventKind::Mark(text) => {
+            write_string_field(out, "text", trace.text(text))?;
         }
-        What::Arm(text, span) => {
-            string(out, "text", trace.text(text))?;
-            write!(out, ",\"span\":{}", span.as_nanos())?;
+        TraceEventKind::Arm(text, duration) => {
+            write_string_field(out, "text", trace.text(text))?;
+            write!(out, ",\"span\":{}", duration.as_nanos())?;
         }
-        What::Duplicate {
+        TraceEventKind::Duplicate {
             msg,
             to,
             text,
             fault,
         }
-        | What::Corrupt {
+        | TraceEventKind::Corrupt {
             msg,
             to,
             text,
             fault,
         }
-        | What::Hold {
+        | TraceEventKind::Hold {
             msg,
             to,
             text,
             fault,
         } => {
             write!(out, ",\"msg\":{msg},\"to\":{}", to.0)?;
-            number(out, fault)?;
-            string(out, "text", trace.text(text))?;
+            write_fault_field(out, fault)?;
+            write_string_field(out, "text", trace.text(text))?;
         }
-        What::Send { msg, to, text } => {
+        TraceEventKind::Send { msg, to, text } => {
             write!(out, ",\"msg\":{msg},\"to\":{}", to.0)?;
-            string(out, "text", trace.text(text))?;
+            write_string_field(out, "text", trace.text(text))?;
         }
-        What::Recv {
+        TraceEventKind::Recv {
             msg,
             from,
             sent,
@@ -78,41 +78,45 @@ pub fn write(out: &mut impl Write, trace: &Trace, record: &Record) -> fmt::Resul
                 from.0,
                 sent.as_nanos()
             )?;
-            string(out, "text", trace.text(text))?;
+            write_string_field(out, "text", trace.text(text))?;
         }
-        What::Drop {
+        TraceEventKind::Drop {
             msg,
             peer,
             text,
-            why,
+            why: reason,
         } => {
-            let end = if why.is_at_receiver() { "from" } else { "to" };
+            let end = if reason.is_at_receiver() {
+                "from"
+            } else {
+                "to"
+            };
             write!(
                 out,
                 ",\"msg\":{msg},\"{end}\":{},\"why\":\"{}\"",
                 peer.0,
-                why.word()
+                reason.as_str()
             )?;
-            if let Some(fault) = why.fault() {
-                number(out, fault)?;
+            if let Some(fault) = reason.fault() {
+                write_fault_field(out, fault)?;
             }
-            string(out, "text", trace.text(text))?;
+            write_string_field(out, "text", trace.text(text))?;
         }
-        What::Panic => (),
-        What::Crash(fault)
-        | What::Recover(fault)
-        | What::Fault(fault)
-        | What::Over(fault)
-        | What::Away(fault)
-        | What::Join(fault) => {
-            number(out, fault)?;
-            string(out, "text", trace.fault(fault))?;
+        TraceEventKind::Panic => (),
+        TraceEventKind::Crash(fault)
+        | TraceEventKind::Recover(fault)
+        | TraceEventKind::Fault(fault)
+        | TraceEventKind::Over(fault)
+        | TraceEventKind::Away(fault)
+        | TraceEventKind::Join(fault) => {
+            write_fault_field(out, fault)?;
+            write_string_field(out, "text", trace.fault_description(fault))?;
         }
     }
     out.write_char('}')
 }
 
-/// The whole trace, a line an event.
+/// Renders the whole trace, one line per event.
 #[must_use]
 pub fn render(trace: &Trace) -> String {
     let mut text = String::new();
@@ -124,22 +128,22 @@ pub fn render(trace: &Trace) -> String {
     text
 }
 
-/// The number of a fault, if it has one: that of a network that nobody described has none.
-fn number(out: &mut impl Write, fault: u32) -> fmt::Result {
+/// Writes the `fault` field, unless the event comes from network behavior without a named fault.
+fn write_fault_field(out: &mut impl Write, fault: u32) -> fmt::Result {
     if fault == u32::MAX {
         return Ok(());
     }
     write!(out, ",\"fault\":{fault}")
 }
 
-fn string(out: &mut impl Write, name: &str, value: &str) -> fmt::Result {
+fn write_string_field(out: &mut impl Write, name: &str, value: &str) -> fmt::Result {
     write!(out, ",\"{name}\":\"")?;
-    escaped(out, value)?;
+    write_escaped(out, value)?;
     out.write_char('"')
 }
 
-/// Writes what stands between the quotes of a JSON string.
-pub(super) fn escaped(out: &mut impl Write, value: &str) -> fmt::Result {
+/// Writes `value` with JSON string escapes, without the surrounding quotes.
+pub(super) fn write_escaped(out: &mut impl Write, value: &str) -> fmt::Result {
     for c in value.chars() {
         match c {
             '"' | '\\' => write!(out, "\\{c}")?,

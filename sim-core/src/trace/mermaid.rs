@@ -1,136 +1,148 @@
-//! A trace as a sequence diagram for Mermaid, which draws it in Markdown: in a pull request, in a wiki.
+//! Exports a trace as a Mermaid sequence diagram, which can be embedded in Markdown.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
-use super::{Record, Trace, What};
+use super::{Trace, TraceEvent, TraceEventKind};
 use crate::kernel::id::NodeId;
 
-/// Mermaid draws no longer text, unless whoever runs it says so (`maxTextSize`).
+/// The size of the largest diagram that Mermaid renders by default (`maxTextSize`).
 pub const BYTES_MAX: usize = 50_000;
 
-/// Those events that are `shown`. A message is an arrow where it is received or lost; where only its sending is shown, it is an open
-/// one.
+/// Renders the `shown` events. A message is drawn at its receive or drop event. If only its send is shown, it is drawn
+/// there with an open arrowhead.
 #[must_use]
-pub fn render(trace: &Trace, shown: &[&Record]) -> String {
-    let mut all = String::from("sequenceDiagram\n    %% made by Stormglass\n");
+pub fn render(trace: &Trace, shown: &[&TraceEvent]) -> String {
+    let mut output = String::from("sequenceDiagram\n    %% made by Stormglass\n");
     let mut nodes = BTreeSet::new();
     for record in shown {
-        let peer = record.what.facts().peer;
+        let peer = record.what.fields().peer;
         nodes.extend([record.node].into_iter().chain(peer));
     }
     nodes.remove(&NodeId::ALL);
     for node in &nodes {
-        let name = trace.name(*node);
+        let name = trace.node_name(*node);
         let _ = match trace.roles.is_empty() {
-            true => writeln!(all, "    participant {node}"),
-            false => writeln!(all, "    participant {node} as {}", escaped(&name)),
+            true => writeln!(output, "    participant {node}"),
+            false => writeln!(output, "    participant {node} as {}", escaped(&name)),
         };
     }
     let ended: BTreeSet<u64> = shown
         .iter()
-        .filter(|record| !matches!(record.what, What::Send { .. }))
-        .filter_map(|record| record.what.facts().msg)
+        .filter(|record| !matches!(record.what, TraceEventKind::Send { .. }))
+        .filter_map(|record| record.what.fields().msg)
         .collect();
     for record in shown {
-        let facts = record.what.facts();
+        let fields = record.what.fields();
         let node = record.node;
-        let said = facts.text.map_or("", |text| trace.text(text));
-        let fault = facts.fault.map_or("", |fault| trace.fault(fault));
-        let (line, words) = match (&record.what, facts.peer) {
-            (What::Send { msg, .. }, _) if ended.contains(msg) => continue,
-            (What::Send { .. }, Some(to)) => (format!("{node}-){to}"), said.to_owned()),
-            (What::Recv { .. }, Some(from)) => (format!("{from}->>{node}"), said.to_owned()),
-            (What::Drop { why, .. }, Some(peer)) => {
-                let (from, to) = match why.is_at_receiver() {
+        let summary = fields.text.map_or("", |text| trace.text(text));
+        let fault = fields
+            .fault
+            .map_or("", |fault| trace.fault_description(fault));
+        let (line, label) = match (&record.what, fields.peer) {
+            (TraceEventKind::Send { msg, .. }, _) if ended.contains(msg) => continue,
+            (TraceEventKind::Send { .. }, Some(to)) => {
+                (format!("{node}-){to}"), summary.to_owned())
+            }
+            (TraceEventKind::Recv { .. }, Some(from)) => {
+                (format!("{from}->>{node}"), summary.to_owned())
+            }
+            (TraceEventKind::Drop { why: reason, .. }, Some(peer)) => {
+                let (from, to) = match reason.is_at_receiver() {
                     true => (peer, node),
                     false => (node, peer),
                 };
-                (format!("{from}-x{to}"), format!("{said} ({})", why.word()))
+                (
+                    format!("{from}-x{to}"),
+                    format!("{summary} ({})", reason.as_str()),
+                )
             }
             (
-                What::Crash(_)
-                | What::Recover(_)
-                | What::Fault(_)
-                | What::Over(_)
-                | What::Away(_)
-                | What::Join(_),
+                TraceEventKind::Crash(_)
+                | TraceEventKind::Recover(_)
+                | TraceEventKind::Fault(_)
+                | TraceEventKind::Over(_)
+                | TraceEventKind::Away(_)
+                | TraceEventKind::Join(_),
                 _,
             ) => (
-                over(node, &nodes),
+                note_over(node, &nodes),
                 format!("{} {fault}", record.what.kind()),
             ),
-            _ => (over(node, &nodes), format!("{} {said}", record.what.kind())),
+            _ => (
+                note_over(node, &nodes),
+                format!("{} {summary}", record.what.kind()),
+            ),
         };
-        let _ = writeln!(all, "    {line}: {}", escaped(&words));
+        let _ = writeln!(output, "    {line}: {}", escaped(&label));
     }
-    all
+    output
 }
 
-/// A note at a participant, or across all.
-fn over(node: NodeId, nodes: &BTreeSet<NodeId>) -> String {
+/// Returns the prefix of a note over one participant, or over all of them for a cluster-wide event.
+fn note_over(node: NodeId, nodes: &BTreeSet<NodeId>) -> String {
     match (nodes.first(), nodes.last()) {
         (Some(first), Some(last)) if node == NodeId::ALL => format!("Note over {first},{last}"),
         _ => format!("Note over {node}"),
     }
 }
 
-/// Signs that mean something to Mermaid or to HTML become their numbers.
+/// Replaces characters that are special in Mermaid or HTML with numeric entities.
 fn escaped(text: &str) -> String {
-    let mut all = String::new();
+    let mut output = String::new();
     for c in text.trim().chars() {
         match c {
             '#' | ';' | '<' | '>' | '&' | '%' | '\\' => {
-                let _ = write!(all, "#{};", u32::from(c));
+                let _ = write!(output, "#{};", u32::from(c));
             }
-            c if c.is_control() => all.push(' '),
-            c => all.push(c),
+            c if c.is_control() => output.push(' '),
+            c => output.push(c),
         }
     }
-    all
+    output
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::kernel::time::SimTime;
-    use crate::trace::{TextId, WhyDropped};
+    use crate::trace::{DropReason, TextId};
 
     #[test]
-    fn messages_are_arrows_where_they_end() {
+    fn messages_are_drawn_at_their_receive_or_drop() {
         let (text, to) = (TextId(0), NodeId(1));
         let (from, sent) = (NodeId(0), SimTime::ZERO);
-        let why = WhyDropped::Lost(u32::MAX);
+        let reason = DropReason::Lost(u32::MAX);
         let events = [
-            (0, What::Send { msg: 1, to, text }),
-            (0, What::Send { msg: 2, to, text }),
-            (0, What::Send { msg: 3, to, text }),
+            (0, TraceEventKind::Send { msg: 1, to, text }),
+            (0, TraceEventKind::Send { msg: 2, to, text }),
+            (0, TraceEventKind::Send { msg: 3, to, text }),
             (
                 0,
-                What::Drop {
+                TraceEventKind::Drop {
                     msg: 2,
                     peer: to,
                     text,
-                    why,
+                    why: reason,
                 },
             ),
             (
                 1,
-                What::Recv {
+                TraceEventKind::Recv {
                     msg: 1,
                     from,
                     sent,
                     text,
                 },
             ),
-            (u32::MAX, What::Fault(0)),
+            (u32::MAX, TraceEventKind::Fault(0)),
         ];
-        let record = |(id, (node, what)): (u64, (u32, What))| Record {
+        let record = |(id, (node, kind)): (u64, (u32, TraceEventKind))| TraceEvent {
             id,
             cause: 0,
             at: SimTime::ZERO,
             node: NodeId(node),
-            what,
+            what: kind,
         };
         let trace = Trace {
             records: (1..).zip(events).map(record).collect(),
@@ -139,12 +151,12 @@ mod tests {
             roles: vec!["client".into(), "server".into()],
             left_out: 0,
         };
-        let shown: Vec<&Record> = trace.records.iter().collect();
+        let shown: Vec<&TraceEvent> = trace.records.iter().collect();
         let b = "#60;b#62;#59;";
-        let all = format!(
+        let output = format!(
             "sequenceDiagram\n    %% made by Stormglass\n    participant n0 as n0 client\n    participant n1 as n1 server\n    n0-)n1: {b}\n    n0-xn1: {b} (lost)\n    n0->>n1: {b}\n    \
              Note over n0,n1: fault faults[0]: partition\n"
         );
-        assert_eq!(render(&trace, &shown), all);
+        assert_eq!(render(&trace, &shown), output);
     }
 }

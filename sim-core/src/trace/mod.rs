@@ -1,16 +1,22 @@
-//! Traces: one record of what happened, and pure functions of it.
+//! Traces: the recorded events of a run, with functions to analyze and export them.
 //!
-//! Every line of a trace is a [`Record`] with a number and the number of its cause, so that happens-before can be read
-//! off. [`text`] prints the golden form with fixed columns, [`jsonl`] one JSON object a line, [`causes`] answers why
-//! something happened, [`clocks`] what happened before what, [`first_difference()`] where two runs part.
-//! Numbers are per-run counters, times print with fixed decimals, payloads through a short summary; nothing depends on an address, a hash or a float.
+//! Each [`TraceEvent`] has an ID and the ID of its cause.
+//!
+//! * [`text`] prints the fixed-column format used in snapshots, and [`jsonl`] prints one JSON object per line.
+//! * [`causes`] extracts the causal chain of an event.
+//! * [`clocks`] computes logical timestamps.
+//! * [`first_difference()`] finds the point at which two runs diverge.
+//!
+//! The output is deterministic. IDs are per-run counters, times have a fixed number of decimals, and payloads appear as
+//! short summaries. Nothing depends on memory addresses, hash order or floating-point arithmetic.
 
 pub mod causes;
 pub mod clocks;
 pub mod csv;
 pub mod dot;
-mod facts;
+mod fields;
 mod first_difference;
+mod interner;
 pub mod jsonl;
 pub mod mermaid;
 pub mod otlp;
@@ -20,19 +26,19 @@ mod record;
 mod recorder;
 pub mod shiviz;
 pub mod text;
-mod texts;
 
-pub use facts::Facts;
+pub use fields::EventFields;
 pub use first_difference::first_difference;
-pub use record::{Record, TextId, Trace, What, WhyDropped};
-pub use recorder::{PIECE, Recorder, Sink};
+pub use record::{DropReason, TextId, Trace, TraceEvent, TraceEventKind};
+pub use recorder::{EVENTS_PER_CHUNK, Recorder, TraceSink};
 
-/// The version of the meaning of a run: for one version, a scenario and a seed give the same bytes everywhere.
+/// The version of the simulation model. Within one version, a scenario and a seed produce the same trace on every
+/// platform.
 pub const MODEL_VERSION: u32 = 3;
 
-/// A fingerprint as people read it: four groups of four hexadecimal digits.
+/// Formats a fingerprint as four groups of four hexadecimal digits.
 #[must_use]
-pub fn fingerprint_text(fingerprint: u64) -> String {
+pub fn format_fingerprint(fingerprint: u64) -> String {
     let digits = format!("{fingerprint:016x}");
     format!(
         "{}-{}-{}-{}",

@@ -1,50 +1,51 @@
-//! A trace as spans of OpenTelemetry, in the JSON form of its protocol: for Jaeger, Grafana Tempo and what else reads that.
+//! Exports a trace as OpenTelemetry spans in OTLP JSON, for tools such as Jaeger and Grafana Tempo.
 //!
-//! What came of a request is a trace, a message is a span from when it was sent until it was received, and a node is a service. The
-//! parent of a message is the one that brought it about. Virtual time zero is the beginning of 1970.
+//! Each request starts an OpenTelemetry trace, each message is a span from its send to its receive, and each node is a
+//! service. A message's parent span is the message or request that caused it. Virtual time zero maps to the Unix epoch.
 //!
 //! Source: *OpenTelemetry Protocol Specification* 1.5, JSON Protobuf Encoding.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use super::jsonl::escaped;
-use super::{Record, Trace, What};
+use super::jsonl::write_escaped;
+use super::{Trace, TraceEvent, TraceEventKind};
 use crate::kernel::id::NodeId;
 
-/// What a span is known by: the event with which it began.
+/// A span ID, which is the ID of the event that started the span.
 type SpanId = u64;
 
-/// A request or a message.
-struct Open<'t> {
-    begin: &'t Record,
-    /// The first event of its trace, and the span that brought it about; 0 if none did.
+/// The span of a request or a message.
+struct OtlpSpan<'t> {
+    begin: &'t TraceEvent,
+    /// The ID of the first event in the span's OpenTelemetry trace.
     root: u64,
+    /// The span that caused this one, or 0 if there is none.
     parent: SpanId,
     end: u64,
-    /// Why it was not received.
+    /// The reason that the message was dropped, if it was.
     error: Option<String>,
-    /// What was said because of it: when, and what.
-    said: Vec<(u64, &'static str, &'t str)>,
+    /// The indications and marks that the span caused, each as (time, kind, summary).
+    events: Vec<(u64, &'static str, &'t str)>,
 }
 
-/// Requests and messages among the events that are `shown`. `run` is a number that tells this run from others.
+/// Renders the requests and messages among the `shown` events. `run` makes the trace IDs unique across runs.
 #[must_use]
-pub fn render(trace: &Trace, shown: &[&Record], run: u64) -> String {
+pub fn render(trace: &Trace, shown: &[&TraceEvent], run: u64) -> String {
     let spans = spans(trace);
     let mut services: BTreeMap<NodeId, Vec<String>> = BTreeMap::new();
     for record in shown {
-        if let Some(open) = spans.get(&record.id) {
+        if let Some(span) = spans.get(&record.id) {
             services
                 .entry(record.node)
                 .or_default()
-                .push(span(trace, open, run));
+                .push(render_span(trace, span, run));
         }
     }
     let services = services.into_iter().map(|(node, spans)| {
         format!(
             "{{\"resource\":{{\"attributes\":[{}]}},\"scopeSpans\":[{{\"scope\":{{\"name\":\"stormglass\"}},\"spans\":[\n{}\n]}}]}}",
-            attribute("service.name", &trace.name(node)),
+            attribute("service.name", &trace.node_name(node)),
             spans.join(",\n")
         )
     });
@@ -52,62 +53,66 @@ pub fn render(trace: &Trace, shown: &[&Record], run: u64) -> String {
     format!("{{\"resourceSpans\":[{}]}}\n", services.join(","))
 }
 
-/// All spans of a run by the events with which they began.
-fn spans(trace: &Trace) -> BTreeMap<SpanId, Open<'_>> {
-    let mut spans: BTreeMap<SpanId, Open<'_>> = BTreeMap::new();
-    // For each event the first of its trace, and the span to which it belongs.
-    let mut homes: BTreeMap<u64, (u64, SpanId)> = BTreeMap::new();
+/// Returns all spans of a run, keyed by span ID.
+fn spans(trace: &Trace) -> BTreeMap<SpanId, OtlpSpan<'_>> {
+    let mut spans: BTreeMap<SpanId, OtlpSpan<'_>> = BTreeMap::new();
+    // The root event and the enclosing span of each event.
+    let mut contexts: BTreeMap<u64, (u64, SpanId)> = BTreeMap::new();
     let mut sent: BTreeMap<u64, SpanId> = BTreeMap::new();
     for record in &trace.records {
         let at = record.at.as_nanos();
-        let (root, parent) = *homes.get(&record.cause).unwrap_or(&(record.id, 0));
-        let mut home = parent;
-        let mut ends = |msg: u64, error: Option<String>| {
+        let (root, parent) = *contexts.get(&record.cause).unwrap_or(&(record.id, 0));
+        let mut enclosing = parent;
+        let mut end_span = |msg: u64, error: Option<String>| {
             let id = *sent.get(&msg)?;
-            let open = spans.get_mut(&id)?;
-            // A second copy tells nothing new.
-            if open.end == u64::MAX {
-                (open.end, open.error) = (at, error);
+            let span = spans.get_mut(&id)?;
+            // Only the first copy of a duplicated message ends the span.
+            if span.end == u64::MAX {
+                (span.end, span.error) = (at, error);
             }
             Some(id)
         };
         match record.what {
-            What::Recv { msg, .. } => home = ends(msg, None).unwrap_or(parent),
-            What::Drop { msg, why, .. } => {
-                let fault = why.fault().map_or("", |fault| trace.fault(fault));
-                let error = format!("{} {fault}", why.word());
-                ends(msg, Some(error.trim_end().to_owned()));
+            TraceEventKind::Recv { msg, .. } => enclosing = end_span(msg, None).unwrap_or(parent),
+            TraceEventKind::Drop {
+                msg, why: reason, ..
+            } => {
+                let fault = reason
+                    .fault()
+                    .map_or("", |fault| trace.fault_description(fault));
+                let error = format!("{} {fault}", reason.as_str());
+                end_span(msg, Some(error.trim_end().to_owned()));
             }
-            What::Request(_) | What::Send { .. } => {
-                home = record.id;
-                if let What::Send { msg, .. } = record.what {
+            TraceEventKind::Request(_) | TraceEventKind::Send { .. } => {
+                enclosing = record.id;
+                if let TraceEventKind::Send { msg, .. } = record.what {
                     sent.insert(msg, record.id);
                 }
-                let open = Open {
+                let span = OtlpSpan {
                     begin: record,
                     root,
                     parent,
-                    end: if matches!(record.what, What::Request(_)) {
+                    end: if matches!(record.what, TraceEventKind::Request(_)) {
                         at
                     } else {
                         u64::MAX
                     },
                     error: None,
-                    said: Vec::new(),
+                    events: Vec::new(),
                 };
-                spans.insert(record.id, open);
+                spans.insert(record.id, span);
             }
-            What::Deliver(text) | What::Mark(text) => {
-                if let Some(open) = spans.get_mut(&parent) {
-                    open.said.push((at, record.what.kind(), trace.text(text)));
+            TraceEventKind::Deliver(text) | TraceEventKind::Mark(text) => {
+                if let Some(span) = spans.get_mut(&parent) {
+                    span.events.push((at, record.what.kind(), trace.text(text)));
                 }
             }
             _ => (),
         }
-        homes.insert(record.id, (root, home));
-        // A request lasts as long as anything comes of it.
+        contexts.insert(record.id, (root, enclosing));
+        // A request's span lasts until the last event that it caused.
         if let Some(first) = spans.get_mut(&root)
-            && matches!(first.begin.what, What::Request(_))
+            && matches!(first.begin.what, TraceEventKind::Request(_))
         {
             first.end = at;
         }
@@ -116,95 +121,95 @@ fn spans(trace: &Trace) -> BTreeMap<SpanId, Open<'_>> {
         .records
         .last()
         .map_or(0, |record| record.at.as_nanos());
-    for open in spans.values_mut().filter(|open| open.end == u64::MAX) {
-        open.end = end;
+    for span in spans.values_mut().filter(|span| span.end == u64::MAX) {
+        span.end = end;
     }
     spans
 }
 
-fn span(trace: &Trace, open: &Open<'_>, run: u64) -> String {
-    let Record { id, at, what, .. } = *open.begin;
-    let facts = what.facts();
-    let text = facts.text.map_or("", |text| trace.text(text));
-    // The kind of a message, or the operation that is asked for.
+fn render_span(trace: &Trace, span: &OtlpSpan<'_>, run: u64) -> String {
+    let TraceEvent { id, at, what, .. } = *span.begin;
+    let fields = what.fields();
+    let text = fields.text.map_or("", |text| trace.text(text));
+    // The span name is the message kind or the requested operation.
     let name = text
         .split(['{', '(', ' '])
         .next()
         .filter(|name| !name.is_empty());
-    let mut all = format!(
+    let mut output = format!(
         "{{\"traceId\":\"{run:016x}{:016x}\",\"spanId\":\"{id:016x}\",",
-        open.root
+        span.root
     );
-    if open.parent > 0 {
+    if span.parent > 0 {
         // Writing to a String cannot fail.
-        let _ = write!(all, "\"parentSpanId\":\"{:016x}\",", open.parent);
+        let _ = write!(output, "\"parentSpanId\":\"{:016x}\",", span.parent);
     }
-    all.push_str("\"name\":\"");
-    let _ = escaped(&mut all, name.unwrap_or(what.kind()));
+    output.push_str("\"name\":\"");
+    let _ = write_escaped(&mut output, name.unwrap_or(what.kind()));
     let _ = write!(
-        all,
+        output,
         "\",\"kind\":1,\"startTimeUnixNano\":\"{}\",\"endTimeUnixNano\":\"{}\",\"attributes\":[{},{}",
         at.as_nanos(),
-        open.end,
+        span.end,
         attribute("text", text),
         attribute("event", &id.to_string())
     );
-    if let (Some(msg), Some(to)) = (facts.msg, facts.peer) {
+    if let (Some(msg), Some(to)) = (fields.msg, fields.peer) {
         let (msg, to) = (format!("#{msg}"), to.to_string());
         let _ = write!(
-            all,
+            output,
             ",{},{}",
             attribute("message", &msg),
             attribute("to", &to)
         );
     }
-    let said = open.said.iter().map(|(at, kind, text)| {
+    let events = span.events.iter().map(|(at, kind, text)| {
         let text = attribute("text", text);
         format!("{{\"timeUnixNano\":\"{at}\",\"name\":\"{kind}\",\"attributes\":[{text}]}}")
     });
-    let said: Vec<String> = said.collect();
-    let _ = write!(all, "],\"events\":[{}],\"status\":{{", said.join(","));
-    if let Some(error) = &open.error {
-        all.push_str("\"code\":2,\"message\":\"");
-        let _ = escaped(&mut all, error);
-        all.push('"');
+    let events: Vec<String> = events.collect();
+    let _ = write!(output, "],\"events\":[{}],\"status\":{{", events.join(","));
+    if let Some(error) = &span.error {
+        output.push_str("\"code\":2,\"message\":\"");
+        let _ = write_escaped(&mut output, error);
+        output.push('"');
     }
-    all + "}}"
+    output + "}}"
 }
 
 fn attribute(key: &str, value: &str) -> String {
-    let mut all = format!("{{\"key\":\"{key}\",\"value\":{{\"stringValue\":\"");
+    let mut output = format!("{{\"key\":\"{key}\",\"value\":{{\"stringValue\":\"");
     // Writing to a String cannot fail.
-    let _ = escaped(&mut all, value);
-    all + "\"}}"
+    let _ = write_escaped(&mut output, value);
+    output + "\"}}"
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::kernel::time::SimTime;
-    use crate::trace::{TextId, WhyDropped};
+    use crate::trace::{DropReason, TextId};
 
     #[test]
-    fn an_answer_is_the_child_of_what_it_answers() {
+    fn response_span_is_a_child_of_the_request_span() {
         let text = TextId(0);
         let (n0, n1, sent) = (NodeId(0), NodeId(1), SimTime::ZERO);
-        let record = |id, cause, node, what| Record {
+        let record = |id, cause, node, kind| TraceEvent {
             id,
             cause,
             at: SimTime::from_nanos(id * 10),
             node,
-            what,
+            what: kind,
         };
-        let why = WhyDropped::Cut(0);
+        let reason = DropReason::Cut(0);
         let trace = Trace {
             records: vec![
-                record(1, 0, n0, What::Request(text)),
+                record(1, 0, n0, TraceEventKind::Request(text)),
                 record(
                     2,
                     1,
                     n0,
-                    What::Send {
+                    TraceEventKind::Send {
                         msg: 1,
                         to: n1,
                         text,
@@ -214,7 +219,7 @@ mod tests {
                     3,
                     2,
                     n1,
-                    What::Recv {
+                    TraceEventKind::Recv {
                         msg: 1,
                         from: n0,
                         sent,
@@ -225,7 +230,7 @@ mod tests {
                     4,
                     3,
                     n1,
-                    What::Send {
+                    TraceEventKind::Send {
                         msg: 2,
                         to: n0,
                         text,
@@ -235,11 +240,11 @@ mod tests {
                     5,
                     4,
                     n1,
-                    What::Drop {
+                    TraceEventKind::Drop {
                         msg: 2,
                         peer: n0,
                         text,
-                        why,
+                        why: reason,
                     },
                 ),
             ],
@@ -248,17 +253,20 @@ mod tests {
             ..Trace::default()
         };
         let spans = spans(&trace);
-        let facts = |id| {
-            let open: &Open<'_> = &spans[&id];
-            (open.root, open.parent, open.end, open.error.as_deref())
+        let fields = |id| {
+            let span: &OtlpSpan<'_> = &spans[&id];
+            (span.root, span.parent, span.end, span.error.as_deref())
         };
-        assert_eq!(facts(1), (1, 0, 50, None));
-        assert_eq!(facts(2), (1, 1, 30, None));
-        assert_eq!(facts(4), (1, 2, 50, Some("cut faults[0]: partition")));
-        let shown: Vec<&Record> = trace.records.iter().collect();
-        let all = render(&trace, &shown, 255);
+        assert_eq!(fields(1), (1, 0, 50, None));
+        assert_eq!(fields(2), (1, 1, 30, None));
+        assert_eq!(fields(4), (1, 2, 50, Some("cut faults[0]: partition")));
+        let shown: Vec<&TraceEvent> = trace.records.iter().collect();
+        let output = render(&trace, &shown, 255);
         let head = "{\"traceId\":\"00000000000000ff0000000000000001\",\"spanId\":\"0000000000000004\",\"parentSpanId\":\"0000000000000002\",\"name\":\"Call\",";
-        assert!(all.contains(head), "{all}");
-        assert!(all.contains("\"stringValue\":\"Call(\\\"x\\\")\""), "{all}");
+        assert!(output.contains(head), "{output}");
+        assert!(
+            output.contains("\"stringValue\":\"Call(\\\"x\\\")\""),
+            "{output}"
+        );
     }
 }

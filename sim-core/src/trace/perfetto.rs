@@ -1,25 +1,26 @@
-//! A trace for Perfetto: JSON of the Trace Event Format, with a track a node.
+//! Exports a trace for Perfetto in the JSON Trace Event Format, with one track per node.
 //!
-//! Slices of a track must not overlap, and messages do. So an event is a slice of a nanosecond, and a message an arrow (a flow) from
-//! one to another. Times there are microseconds, with three digits behind the point.
+//! Messages overlap in time, but the slices on a track must not. Each event is therefore a one-nanosecond slice, and
+//! each message is a flow (an arrow) between two slices. Timestamps are microseconds with three decimals.
 //!
-//! Slices that begin at once are drawn one in the other, and Perfetto drops those below the 512th (`kMaxDepth` of its `SliceTracker`). So
-//! of more events of a node at one instant the next ones begin a nanosecond later.
+//! Perfetto nests slices that start at the same time and drops those deeper than 512 levels (`kMaxDepth` in its
+//! `SliceTracker`). If a node has too many events at one instant, the excess events are shifted by a nanosecond per
+//! batch.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use super::jsonl::escaped;
-use super::{Record, Trace, What, text};
+use super::jsonl::write_escaped;
+use super::{Trace, TraceEvent, TraceEventKind, text};
 use crate::kernel::id::NodeId;
 
-/// So many slices of a track begin at once.
-const AT_ONCE_MAX: u64 = 500;
+/// The maximum number of slices on a track that start at the same time.
+const NESTING_MAX: u64 = 500;
 
-/// Those events that are `shown`.
+/// Renders the `shown` events.
 #[must_use]
-pub fn render(trace: &Trace, shown: &[&Record]) -> String {
-    let mut all = String::from(
+pub fn render(trace: &Trace, shown: &[&TraceEvent]) -> String {
+    let mut output = String::from(
         "{\"displayTimeUnit\":\"ns\",\"otherData\":{\"program\":\"Stormglass\"},\"traceEvents\":[\n",
     );
     let mut nodes: Vec<NodeId> = shown.iter().map(|record| record.node).collect();
@@ -28,57 +29,60 @@ pub fn render(trace: &Trace, shown: &[&Record]) -> String {
     let mut lines: Vec<String> = nodes
         .into_iter()
         .map(|node| {
-            let name = if node == NodeId::ALL { "cluster".to_owned() } else { trace.name(node) };
+            let name = if node == NodeId::ALL { "cluster".to_owned() } else { trace.node_name(node) };
             let track = track(node);
             format!("{{\"ph\":\"M\",\"name\":\"thread_name\",\"pid\":1,\"tid\":{track},\"args\":{{\"name\":\"{name}\"}}}}")
         })
         .collect();
-    // When the last event of each node was, and how many there have been since.
-    let mut before: BTreeMap<NodeId, (u64, u64)> = BTreeMap::new();
+    // The time of each node's latest event, and the number of earlier events at that same time.
+    let mut latest: BTreeMap<NodeId, (u64, u64)> = BTreeMap::new();
     for record in shown {
         let now = record.at.as_nanos();
-        let count = match before.get(&record.node) {
+        let count = match latest.get(&record.node) {
             Some((at, count)) if *at == now => count + 1,
             _ => 0,
         };
-        before.insert(record.node, (now, count));
-        let at = now + count / AT_ONCE_MAX;
-        let place = format!(
+        latest.insert(record.node, (now, count));
+        let at = now + count / NESTING_MAX;
+        let location = format!(
             "\"pid\":1,\"tid\":{},\"ts\":{}.{:03}",
             track(record.node),
             at / 1_000,
             at % 1_000
         );
-        let facts = record.what.facts();
-        let said = facts.text.map_or("", |text| trace.text(text));
+        let fields = record.what.fields();
+        let summary = fields.text.map_or("", |text| trace.text(text));
         let line = text::line(trace, record).to_string();
         let mut event = format!(
-            "{{\"ph\":\"X\",\"dur\":0.001,{place},\"cat\":\"{}\",\"name\":\"",
+            "{{\"ph\":\"X\",\"dur\":0.001,{location},\"cat\":\"{}\",\"name\":\"",
             record.what.kind()
         );
         // Writing to a String cannot fail.
-        let _ = escaped(&mut event, format!("{} {said}", record.what.kind()).trim());
+        let _ = write_escaped(
+            &mut event,
+            format!("{} {summary}", record.what.kind()).trim(),
+        );
         let _ = write!(
             event,
             "\",\"args\":{{\"event\":{},\"cause\":{},\"line\":\"",
             record.id, record.cause
         );
-        let _ = escaped(&mut event, line.trim());
+        let _ = write_escaped(&mut event, line.trim());
         lines.push(event + "\"}}");
         let flow = match record.what {
-            What::Send { msg, .. } => Some(("s", msg)),
-            What::Recv { msg, .. } => Some(("f\",\"bp\":\"e", msg)),
+            TraceEventKind::Send { msg, .. } => Some(("s", msg)),
+            TraceEventKind::Recv { msg, .. } => Some(("f\",\"bp\":\"e", msg)),
             _ => None,
         };
         if let Some((phase, msg)) = flow {
-            lines.push(format!("{{\"ph\":\"{phase}\",{place},\"cat\":\"message\",\"name\":\"message\",\"id\":{msg}}}"));
+            lines.push(format!("{{\"ph\":\"{phase}\",{location},\"cat\":\"message\",\"name\":\"message\",\"id\":{msg}}}"));
         }
     }
-    all.push_str(&lines.join(",\n"));
-    all + "\n]}\n"
+    output.push_str(&lines.join(",\n"));
+    output + "\n]}\n"
 }
 
-/// The number of a node's track; the cluster comes first.
+/// Returns the track ID of a node. Cluster-wide events use track 0.
 fn track(node: NodeId) -> u32 {
     node.0.wrapping_add(1)
 }
@@ -89,23 +93,23 @@ mod tests {
     use crate::kernel::time::SimTime;
     use crate::trace::TextId;
 
-    /// Perfetto would drop the last of them.
+    /// Without the shift, Perfetto would drop the most deeply nested slices.
     #[test]
-    fn a_thousand_events_at_once_are_not_nested_too_deep() {
-        let record = |id| Record {
+    fn simultaneous_events_respect_the_nesting_limit() {
+        let record = |id| TraceEvent {
             id,
             cause: 0,
             at: SimTime::from_nanos(5_000),
             node: NodeId(0),
-            what: What::Request(TextId(0)),
+            what: TraceEventKind::Request(TextId(0)),
         };
         let trace = Trace {
             records: (1..=1_001).map(record).collect(),
             ..Trace::default()
         };
-        let shown: Vec<&Record> = trace.records.iter().collect();
-        let all = render(&trace, &shown);
-        let begin = |at: &str| all.matches(&format!("\"ts\":{at},")).count();
+        let shown: Vec<&TraceEvent> = trace.records.iter().collect();
+        let output = render(&trace, &shown);
+        let begin = |at: &str| output.matches(&format!("\"ts\":{at},")).count();
         assert_eq!(
             [begin("5.000"), begin("5.001"), begin("5.002")],
             [500, 500, 1]
@@ -117,14 +121,14 @@ mod tests {
         let (text, msg) = (TextId(0), 7);
         let (to, from) = (NodeId(1), NodeId(0));
         let sent = SimTime::from_nanos(1_500);
-        let record = |id, at, node, what| Record {
+        let record = |id, at, node, kind| TraceEvent {
             id,
             cause: id - 1,
             at,
             node,
-            what,
+            what: kind,
         };
-        let recv = What::Recv {
+        let recv = TraceEventKind::Recv {
             msg,
             from,
             sent,
@@ -132,15 +136,15 @@ mod tests {
         };
         let trace = Trace {
             records: vec![
-                record(1, sent, from, What::Send { msg, to, text }),
+                record(1, sent, from, TraceEventKind::Send { msg, to, text }),
                 record(2, SimTime::from_nanos(1_000_002), to, recv),
             ],
             texts: vec!["say \"hi\"".into()],
             ..Trace::default()
         };
-        let shown: Vec<&Record> = trace.records.iter().collect();
-        let all = render(&trace, &shown);
-        let lines: Vec<&str> = all.lines().collect();
+        let shown: Vec<&TraceEvent> = trace.records.iter().collect();
+        let output = render(&trace, &shown);
+        let lines: Vec<&str> = output.lines().collect();
         assert_eq!(lines.len(), 8);
         let slice = "{\"ph\":\"X\",\"dur\":0.001,\"pid\":1,\"tid\":1,\"ts\":1.500,\"cat\":\"send\",\"name\":\"send say \\\"hi\\\"\",";
         assert!(lines[3].starts_with(slice), "{}", lines[3]);

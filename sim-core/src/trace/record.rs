@@ -1,221 +1,224 @@
-//! The record of one event, and all those of a run.
+//! The data model of a trace and its events.
 
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::id::NodeId;
-use crate::kernel::time::{SimTime, Span};
+use crate::kernel::time::{SimDuration, SimTime};
 
-/// A text of the trace's table.
+/// An index into the string table of a trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct TextId(pub u32);
 
 /// One event of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Record {
-    /// Its number: from 1, without gaps over the whole run, also where less is recorded.
+pub struct TraceEvent {
+    /// The event ID. IDs start at 1 and count all events of the run, including those that are not recorded.
     pub id: u64,
-    /// The event that brought it about; 0 if the scenario itself did.
+    /// The ID of the event that caused this one, or 0 if the scenario caused it.
     pub cause: u64,
-    /// When, in virtual time.
+    /// The virtual time of the event.
     pub at: SimTime,
-    /// The process at which it happened; of a message on its way, its sender.
+    /// The node on which the event occurred. For a message in flight, this is the sender.
     pub node: NodeId,
-    /// What happened.
-    pub what: What,
+    /// The kind of the event and its details.
+    pub what: TraceEventKind,
 }
 
-/// What an event was. Messages are numbered apart, one number a copy of a group send.
+/// The kind of a trace event and its details.
+///
+/// Messages are numbered separately from events, with one number per receiver of a group send. Faults are identified by
+/// their index in [`Trace::faults`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum What {
-    /// The workload asked the process for something.
+pub enum TraceEventKind {
+    /// The workload sent a request to the node.
     Request(TextId),
-    /// The process said something through its uppermost port.
+    /// The node's top layer emitted an indication.
     Deliver(TextId),
-    /// It sent a message.
+    /// The node sent a message.
     Send {
-        /// Number of the message.
+        /// The message number.
         msg: u64,
-        /// Its receiver.
+        /// The receiver.
         to: NodeId,
-        /// Its summary.
+        /// The message summary.
         text: TextId,
     },
-    /// It received a message.
+    /// The node received a message.
     Recv {
-        /// Number of the message.
+        /// The message number.
         msg: u64,
-        /// Its sender.
+        /// The sender.
         from: NodeId,
-        /// When it was sent.
+        /// The time at which the message was sent.
         sent: SimTime,
-        /// Its summary.
+        /// The message summary.
         text: TextId,
     },
-    /// A message to or from it came to nothing.
+    /// A message to or from the node was dropped.
     Drop {
-        /// Number of the message.
+        /// The message number.
         msg: u64,
-        /// The other end: the receiver of a message lost on the way, the sender of one that found nobody.
+        /// The other endpoint: the sender if the message was dropped at the receiver, and otherwise the receiver.
         peer: NodeId,
-        /// Its summary.
+        /// The message summary.
         text: TextId,
-        /// What became of it.
-        why: WhyDropped,
+        /// The reason for the drop.
+        why: DropReason,
     },
-    /// The network made a second copy of a message that the process sent.
+    /// The network duplicated a message that the node sent.
     Duplicate {
-        /// Number of the message.
+        /// The message number.
         msg: u64,
-        /// Its receiver.
+        /// The receiver.
         to: NodeId,
-        /// Its summary.
+        /// The message summary.
         text: TextId,
-        /// The fault behind it.
+        /// The index of the responsible fault.
         fault: u32,
     },
-    /// A message that the process sent was changed on its way, and nothing noticed.
+    /// The network corrupted a message that the node sent, and the corruption was not detected.
     Corrupt {
-        /// Number of the message.
+        /// The message number.
         msg: u64,
-        /// Its receiver.
+        /// The receiver.
         to: NodeId,
-        /// Its summary after the change.
+        /// The summary of the corrupted message.
         text: TextId,
-        /// The fault behind it.
+        /// The index of the responsible fault.
         fault: u32,
     },
-    /// A message that the process sent waits for a partition to heal.
+    /// A message that the node sent is held until a partition heals.
     Hold {
-        /// Number of the message.
+        /// The message number.
         msg: u64,
-        /// Its receiver.
+        /// The receiver.
         to: NodeId,
-        /// Its summary.
+        /// The message summary.
         text: TextId,
-        /// The fault behind it.
+        /// The index of the responsible fault.
         fault: u32,
     },
-    /// The workload wanted to ask it for something, but it was down.
+    /// A workload request was skipped because the node was down.
     Skip(TextId),
-    /// It crashed, by the fault of this number.
+    /// The node crashed because of the given fault.
     Crash(u32),
-    /// It recovered from that crash.
+    /// The node recovered from the given crash fault.
     Recover(u32),
-    /// Another fault struck; for one of the whole cluster the node is [`NodeId::ALL`].
+    /// A fault other than a crash fired. For a cluster-wide fault, the node is [`NodeId::ALL`].
     Fault(u32),
-    /// That fault is over.
+    /// The given fault ended.
     Over(u32),
-    /// Its protocol panicked, which ends the run.
+    /// The node's protocol panicked, which ends the run.
     Panic,
-    /// It armed a timer.
-    Arm(TextId, Span),
-    /// It stopped a timer.
+    /// The node armed a timer.
+    Arm(TextId, SimDuration),
+    /// The node canceled a timer.
     Disarm(TextId),
-    /// One of its timers ran out.
+    /// A timer fired.
     Timer(TextId),
-    /// It wrote to stable storage.
+    /// The node wrote to stable storage.
     Persist(TextId),
-    /// It left a mark.
+    /// The node recorded a mark.
     Mark(TextId),
-    /// It is no member of its group: it leaves, or has not joined yet; by the fault of this number.
+    /// The node left the group, or has not joined yet, because of the given fault.
     Away(u32),
-    /// It joined, by the fault of this number.
+    /// The node joined the group because of the given fault.
     Join(u32),
 }
 
-/// Why a message was not received.
+/// The reason that a message was dropped. The field is the index of the responsible fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum WhyDropped {
-    /// Lost on the way by chance.
+pub enum DropReason {
+    /// The network lost the message at random.
     Lost(u32),
-    /// A bit was flipped, and the checksum was wrong or nobody could read it.
+    /// A bit was flipped, and the message failed its checksum or could not be decoded.
     Corrupted(u32),
-    /// The queue of the channel was full.
+    /// The channel's queue was full.
     Overflow(u32),
-    /// A partition was in between.
+    /// A partition separated the sender from the receiver.
     Cut(u32),
-    /// Its sender omitted to send it.
+    /// The sender had a send omission fault.
     NotSent(u32),
-    /// Its receiver omitted to receive it.
+    /// The receiver had a receive omission fault.
     NotReceived(u32),
-    /// Its receiver was down.
+    /// The receiver was down.
     Down(u32),
-    /// Its sender gave another's name, and the link is assumed to be authenticated.
+    /// The sender forged its identity on a link that is assumed to be authenticated.
     Refused(u32),
-    /// Its receiver is no neighbour of its sender.
+    /// The receiver is not a neighbor of the sender.
     NoChannel,
 }
 
-impl WhyDropped {
-    /// Did it come to nothing at its receiver? Else it was at its sender, or on the way.
+impl DropReason {
+    /// Returns whether the message was dropped at the receiver, rather than at the sender or in flight.
     #[must_use]
     pub const fn is_at_receiver(self) -> bool {
-        matches!(self, WhyDropped::NotReceived(_) | WhyDropped::Down(_))
+        matches!(self, DropReason::NotReceived(_) | DropReason::Down(_))
     }
 
-    /// The number of the fault behind it, if there is one.
+    /// Returns the index of the responsible fault, if any.
     #[must_use]
     pub const fn fault(self) -> Option<u32> {
         match self {
-            WhyDropped::Lost(fault)
-            | WhyDropped::Corrupted(fault)
-            | WhyDropped::Overflow(fault)
-            | WhyDropped::Cut(fault)
-            | WhyDropped::NotSent(fault)
-            | WhyDropped::NotReceived(fault)
-            | WhyDropped::Down(fault)
-            | WhyDropped::Refused(fault) => Some(fault),
-            WhyDropped::NoChannel => None,
+            DropReason::Lost(fault)
+            | DropReason::Corrupted(fault)
+            | DropReason::Overflow(fault)
+            | DropReason::Cut(fault)
+            | DropReason::NotSent(fault)
+            | DropReason::NotReceived(fault)
+            | DropReason::Down(fault)
+            | DropReason::Refused(fault) => Some(fault),
+            DropReason::NoChannel => None,
         }
     }
 
-    /// In a word or two, for JSON.
+    /// Returns the short name used in exported traces.
     #[must_use]
-    pub const fn word(self) -> &'static str {
+    pub const fn as_str(self) -> &'static str {
         match self {
-            WhyDropped::Lost(_) => "lost",
-            WhyDropped::Corrupted(_) => "corrupted",
-            WhyDropped::Overflow(_) => "overflow",
-            WhyDropped::Cut(_) => "cut",
-            WhyDropped::NotSent(_) => "not sent",
-            WhyDropped::NotReceived(_) => "not received",
-            WhyDropped::Down(_) => "down",
-            WhyDropped::Refused(_) => "refused",
-            WhyDropped::NoChannel => "no channel",
+            DropReason::Lost(_) => "lost",
+            DropReason::Corrupted(_) => "corrupted",
+            DropReason::Overflow(_) => "overflow",
+            DropReason::Cut(_) => "cut",
+            DropReason::NotSent(_) => "not sent",
+            DropReason::NotReceived(_) => "not received",
+            DropReason::Down(_) => "down",
+            DropReason::Refused(_) => "refused",
+            DropReason::NoChannel => "no channel",
         }
     }
 }
 
-impl What {
-    /// The word that names this kind of event in a trace.
+impl TraceEventKind {
+    /// Returns the name of this kind of event in a trace.
     #[must_use]
     pub const fn kind(&self) -> &'static str {
         match self {
-            What::Request(_) => "request",
-            What::Deliver(_) => "deliver",
-            What::Send { .. } => "send",
-            What::Recv { .. } => "recv",
-            What::Drop { .. } => "drop",
-            What::Duplicate { .. } => "duplicate",
-            What::Skip(_) => "skip",
-            What::Corrupt { .. } => "corrupt",
-            What::Hold { .. } => "hold",
-            What::Crash(_) => "crash",
-            What::Recover(_) => "recover",
-            What::Fault(_) => "fault",
-            What::Over(_) => "over",
-            What::Panic => "panic",
-            What::Arm(..) => "arm",
-            What::Disarm(_) => "disarm",
-            What::Timer(_) => "timer",
-            What::Persist(_) => "persist",
-            What::Mark(_) => "mark",
-            What::Away(_) => "away",
-            What::Join(_) => "join",
+            TraceEventKind::Request(_) => "request",
+            TraceEventKind::Deliver(_) => "deliver",
+            TraceEventKind::Send { .. } => "send",
+            TraceEventKind::Recv { .. } => "recv",
+            TraceEventKind::Drop { .. } => "drop",
+            TraceEventKind::Duplicate { .. } => "duplicate",
+            TraceEventKind::Skip(_) => "skip",
+            TraceEventKind::Corrupt { .. } => "corrupt",
+            TraceEventKind::Hold { .. } => "hold",
+            TraceEventKind::Crash(_) => "crash",
+            TraceEventKind::Recover(_) => "recover",
+            TraceEventKind::Fault(_) => "fault",
+            TraceEventKind::Over(_) => "over",
+            TraceEventKind::Panic => "panic",
+            TraceEventKind::Arm(..) => "arm",
+            TraceEventKind::Disarm(_) => "disarm",
+            TraceEventKind::Timer(_) => "timer",
+            TraceEventKind::Persist(_) => "persist",
+            TraceEventKind::Mark(_) => "mark",
+            TraceEventKind::Away(_) => "away",
+            TraceEventKind::Join(_) => "join",
         }
     }
 
-    /// All words that [`What::kind`] can give.
+    /// All names that [`TraceEventKind::kind`] can return.
     pub const KINDS: [&'static str; 21] = [
         "request",
         "deliver",
@@ -240,108 +243,111 @@ impl What {
         "join",
     ];
 
-    /// The text that it points to, if there is one.
+    /// Returns the event's index into the string table, if it has one.
     pub const fn text_mut(&mut self) -> Option<&mut TextId> {
         match self {
-            What::Request(text)
-            | What::Deliver(text)
-            | What::Skip(text)
-            | What::Arm(text, _)
-            | What::Disarm(text)
-            | What::Timer(text)
-            | What::Persist(text)
-            | What::Mark(text)
-            | What::Send { text, .. }
-            | What::Recv { text, .. }
-            | What::Drop { text, .. }
-            | What::Duplicate { text, .. }
-            | What::Corrupt { text, .. }
-            | What::Hold { text, .. } => Some(text),
-            What::Crash(_)
-            | What::Recover(_)
-            | What::Fault(_)
-            | What::Over(_)
-            | What::Away(_)
-            | What::Join(_)
-            | What::Panic => None,
+            TraceEventKind::Request(text)
+            | TraceEventKind::Deliver(text)
+            | TraceEventKind::Skip(text)
+            | TraceEventKind::Arm(text, _)
+            | TraceEventKind::Disarm(text)
+            | TraceEventKind::Timer(text)
+            | TraceEventKind::Persist(text)
+            | TraceEventKind::Mark(text)
+            | TraceEventKind::Send { text, .. }
+            | TraceEventKind::Recv { text, .. }
+            | TraceEventKind::Drop { text, .. }
+            | TraceEventKind::Duplicate { text, .. }
+            | TraceEventKind::Corrupt { text, .. }
+            | TraceEventKind::Hold { text, .. } => Some(text),
+            TraceEventKind::Crash(_)
+            | TraceEventKind::Recover(_)
+            | TraceEventKind::Fault(_)
+            | TraceEventKind::Over(_)
+            | TraceEventKind::Away(_)
+            | TraceEventKind::Join(_)
+            | TraceEventKind::Panic => None,
         }
     }
 
-    /// The number of its message, if it is one of a message.
+    /// Returns the message number, if this is a message event.
     pub const fn msg_mut(&mut self) -> Option<&mut u64> {
         match self {
-            What::Send { msg, .. }
-            | What::Recv { msg, .. }
-            | What::Drop { msg, .. }
-            | What::Duplicate { msg, .. }
-            | What::Corrupt { msg, .. }
-            | What::Hold { msg, .. } => Some(msg),
+            TraceEventKind::Send { msg, .. }
+            | TraceEventKind::Recv { msg, .. }
+            | TraceEventKind::Drop { msg, .. }
+            | TraceEventKind::Duplicate { msg, .. }
+            | TraceEventKind::Corrupt { msg, .. }
+            | TraceEventKind::Hold { msg, .. } => Some(msg),
             _ => None,
         }
     }
 
-    /// True for what a trace of level *messages* leaves out: timers and stable storage.
+    /// Returns whether this is a timer or stable storage event, which the `messages` trace level omits.
     pub(super) const fn is_detail(&self) -> bool {
         matches!(
             self,
-            What::Arm(..) | What::Disarm(_) | What::Timer(_) | What::Persist(_)
+            TraceEventKind::Arm(..)
+                | TraceEventKind::Disarm(_)
+                | TraceEventKind::Timer(_)
+                | TraceEventKind::Persist(_)
         )
     }
 }
 
-/// A recorded run: the events and the texts they point to.
+/// A recorded run: its events and the strings that they refer to.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trace {
     /// The events in order.
-    pub records: Vec<Record>,
-    /// The summaries that records point to.
+    pub records: Vec<TraceEvent>,
+    /// The string table of summaries, indexed by [`TextId`].
     pub texts: Vec<String>,
-    /// What each fault is called, `faults[0]: after 2 sends`, by its number.
+    /// The description of each fault, such as `faults[0]: after 2 sends`, by fault index.
     pub faults: Vec<String>,
-    /// What each process is, `broker`; empty if they are all the same, or if nobody said.
+    /// The role of each node, such as `broker`. Empty if all nodes have the same role or the roles are unknown.
     pub roles: Vec<String>,
-    /// How many events were left out at the end because there were too many.
+    /// The number of events omitted at the end because the recording limit was reached.
     pub left_out: u64,
 }
 
 impl Trace {
-    /// The text `id`; empty if there is none.
+    /// Returns the string for `id`, or an empty string if there is none.
     #[must_use]
     pub fn text(&self, id: TextId) -> &str {
         self.texts.get(id.0 as usize).map_or("", String::as_str)
     }
 
-    /// What the fault of number `fault` is called.
+    /// Returns the description of the fault with the given index.
     #[must_use]
-    pub fn fault(&self, fault: u32) -> &str {
+    pub fn fault_description(&self, fault: u32) -> &str {
         self.faults
             .get(fault as usize)
             .map_or("the network", String::as_str)
     }
 
-    /// The id of the fault of number `fault`: `faults[0]`, `network.loss`.
+    /// Returns the ID of the fault with the given index, such as `faults[0]` or `network.loss`.
     #[must_use]
     pub fn fault_id(&self, fault: u32) -> &str {
-        let name = self.fault(fault);
+        let name = self.fault_description(fault);
         name.split(':').next().unwrap_or(name)
     }
 
-    /// What a process is called: `n0`, or `n0 broker` if not all are the same.
+    /// Returns the display name of a node: `n0`, or `n0 broker` if the nodes have roles.
     #[must_use]
-    pub fn name(&self, node: NodeId) -> String {
+    pub fn node_name(&self, node: NodeId) -> String {
         match self.roles.get(node.0 as usize) {
             Some(role) => format!("{node} {role}"),
             None => node.to_string(),
         }
     }
 
-    /// The record of number `id`, if it was recorded.
+    /// Returns the event with the given ID, if it was recorded.
     #[must_use]
-    pub fn get(&self, id: u64) -> Option<&Record> {
-        let place = self
+    pub fn get(&self, id: u64) -> Option<&TraceEvent> {
+        let index = self
             .records
             .binary_search_by_key(&id, |record| record.id)
             .ok()?;
-        self.records.get(place)
+        self.records.get(index)
     }
 }

@@ -1,133 +1,138 @@
-//! Who writes the events of a run down: in memory, or piece by piece into a sink.
+//! Records the events of a run in memory or streams them to a sink.
 
 use std::fmt::Display;
 use std::ops::ControlFlow;
 
-use super::texts::Texts;
-use super::{Record, TextId, Trace};
+use super::interner::Interner;
+use super::{TextId, Trace, TraceEvent};
 
-/// So many events are handed to a sink together.
-pub const PIECE: usize = 4_096;
-/// With so many different texts in its table a recorder that has a sink begins a new one.
+/// The maximum number of events passed to a sink in one call.
+pub const EVENTS_PER_CHUNK: usize = 4_096;
+/// The size at which a streaming recorder clears its string table.
 const TEXTS_MAX: usize = 1 << 16;
 
-/// Takes the events of a run while it goes on, so that a trace of any length needs bounded memory.
-pub trait Sink {
-    /// Takes the next events. The texts they point to are in `texts`, and others: a [`TextId`] means something within
-    /// this call only. It breaks off if it can take no more; then nothing more is recorded.
-    fn take(&mut self, records: &[Record], texts: &[String]) -> ControlFlow<()>;
+/// A consumer that receives events during a run, so that a trace of any length needs only bounded memory.
+pub trait TraceSink {
+    /// Receives the next chunk of events.
+    ///
+    /// `texts` contains the strings that the events refer to, and possibly others. A [`TextId`] is valid only within
+    /// this call. Return `Break` to reject the chunk and stop the recording.
+    fn write_chunk(&mut self, records: &[TraceEvent], texts: &[String]) -> ControlFlow<()>;
 
-    /// That was all; so many events more were left out, with those that it did not take.
-    fn end(&mut self, left_out: u64);
+    /// Ends the trace. `omitted` is the number of events that were not recorded, including those that the sink
+    /// rejected.
+    fn finish(&mut self, omitted: u64);
 }
 
-/// Writes events down while a run goes on. It sees and never steers: with or without it a run is the same.
+/// A recorder for the events of a run. Recording never affects the run.
 #[derive(Default)]
 pub struct Recorder<'s> {
-    /// All that was recorded, or what the sink has not yet got.
-    records: Vec<Record>,
-    texts: Texts,
+    /// All recorded events or, when streaming, the events not yet passed to the sink.
+    records: Vec<TraceEvent>,
+    texts: Interner,
     faults: Vec<String>,
     details: bool,
-    /// So many events more.
-    room: usize,
-    left_out: u64,
-    keep: Keep<'s>,
+    /// The number of events that can still be recorded.
+    remaining: usize,
+    omitted: u64,
+    destination: Destination<'s>,
 }
 
-/// Where events go.
+/// The destination of recorded events.
 #[derive(Default)]
-enum Keep<'s> {
+enum Destination<'s> {
     #[default]
     Memory,
-    Sink(&'s mut dyn Sink),
+    TraceSink(&'s mut dyn TraceSink),
 }
 
 impl<'s> Recorder<'s> {
-    /// A recorder that keeps the first `limit` events, timers and writes to storage only if `details`.
+    /// Creates a recorder that keeps the first `limit` events. Timer and stable storage events are included only if
+    /// `details` is true.
     #[must_use]
     pub fn new(details: bool, limit: usize) -> Recorder<'s> {
         Recorder {
             details,
-            room: limit,
+            remaining: limit,
             ..Recorder::default()
         }
     }
 
-    /// Names the faults that records point to by number.
+    /// Sets the fault descriptions, by fault index.
     #[must_use]
     pub fn with_faults(mut self, faults: Vec<String>) -> Recorder<'s> {
         self.faults = faults;
         self
     }
 
-    /// Hands all events to `sink`, in place of keeping them. Memory is bounded then, whatever the limit.
+    /// Streams events to `sink` instead of keeping them. Memory use is then bounded regardless of the limit.
     #[must_use]
-    pub fn into_sink(mut self, sink: &'s mut dyn Sink) -> Recorder<'s> {
-        self.keep = Keep::Sink(sink);
+    pub fn into_sink(mut self, sink: &'s mut dyn TraceSink) -> Recorder<'s> {
+        self.destination = Destination::TraceSink(sink);
         self
     }
 
-    /// Writes one event down.
+    /// Records one event.
     #[inline]
-    pub fn record(&mut self, record: Record) {
+    pub fn record(&mut self, record: TraceEvent) {
         if record.what.is_detail() && !self.details {
             return;
         }
-        if self.room == 0 {
-            self.left_out += 1;
+        if self.remaining == 0 {
+            self.omitted += 1;
             return;
         }
-        self.room -= 1;
+        self.remaining -= 1;
         self.records.push(record);
-        if self.records.len() >= PIECE {
-            self.hand_over();
+        if self.records.len() >= EVENTS_PER_CHUNK {
+            self.flush();
         }
     }
 
-    /// The number of the summary of `value`, cut at 60 characters. It is good until the next one is asked for.
+    /// Interns the summary of `value`, truncated to 60 characters. The returned ID is valid until the next call.
     ///
     /// # Panics
-    /// If there are 2³² different summaries in memory.
+    /// Panics if the table already holds 2³² distinct summaries.
     pub fn summary(&mut self, value: &(impl Display + ?Sized)) -> TextId {
-        if self.room == 0 {
-            // Nobody will ever see it.
+        if self.remaining == 0 {
+            // The limit is reached, so the event will not be recorded.
             return TextId(0);
         }
-        if self.texts.len() >= TEXTS_MAX && !matches!(self.keep, Keep::Memory) {
-            self.hand_over();
+        if self.texts.len() >= TEXTS_MAX && !matches!(self.destination, Destination::Memory) {
+            self.flush();
             self.texts.clear();
         }
-        self.texts.summary(value)
+        self.texts.intern(value)
     }
 
-    /// The trace, unless a sink has it.
+    /// Ends the recording. Returns the trace, or `None` if the events were streamed to a sink.
     #[must_use]
     pub fn finish(mut self) -> Option<Trace> {
-        self.hand_over();
-        match self.keep {
-            Keep::Memory => Some(Trace {
+        self.flush();
+        match self.destination {
+            Destination::Memory => Some(Trace {
                 records: self.records,
                 texts: self.texts.into_inner(),
                 faults: self.faults,
                 roles: Vec::new(),
-                left_out: self.left_out,
+                left_out: self.omitted,
             }),
-            Keep::Sink(sink) => {
-                sink.end(self.left_out);
+            Destination::TraceSink(sink) => {
+                sink.finish(self.omitted);
                 None
             }
         }
     }
 
-    /// Gives the sink, if there is one, what it has not yet got.
-    fn hand_over(&mut self) {
-        let Keep::Sink(sink) = &mut self.keep else {
+    /// Passes the buffered events to the sink, if there is one.
+    fn flush(&mut self) {
+        let Destination::TraceSink(sink) = &mut self.destination else {
             return;
         };
-        if !self.records.is_empty() && sink.take(&self.records, self.texts.all()).is_break() {
-            self.left_out += self.records.len() as u64;
-            self.room = 0;
+        if !self.records.is_empty() && sink.write_chunk(&self.records, self.texts.all()).is_break()
+        {
+            self.omitted += self.records.len() as u64;
+            self.remaining = 0;
         }
         self.records.clear();
     }
@@ -137,59 +142,59 @@ impl<'s> Recorder<'s> {
 mod tests {
     use super::*;
     use crate::kernel::id::NodeId;
-    use crate::kernel::time::{SimTime, Span};
-    use crate::trace::What;
+    use crate::kernel::time::{SimDuration, SimTime};
+    use crate::trace::TraceEventKind;
 
-    /// Keeps the texts of marks, and takes so many pieces.
+    /// A sink that collects mark names and accepts a limited number of chunks.
     #[derive(Default)]
-    struct Marks {
+    struct MarkSink {
         marks: Vec<String>,
-        pieces: usize,
-        most: usize,
-        left_out: Option<u64>,
+        chunks: usize,
+        max_chunks: usize,
+        omitted: Option<u64>,
     }
 
-    impl Sink for Marks {
-        fn take(&mut self, records: &[Record], texts: &[String]) -> ControlFlow<()> {
-            if self.pieces == self.most {
+    impl TraceSink for MarkSink {
+        fn write_chunk(&mut self, records: &[TraceEvent], texts: &[String]) -> ControlFlow<()> {
+            if self.chunks == self.max_chunks {
                 return ControlFlow::Break(());
             }
-            assert!(records.len() <= PIECE && texts.len() <= TEXTS_MAX);
-            self.pieces += 1;
+            assert!(records.len() <= EVENTS_PER_CHUNK && texts.len() <= TEXTS_MAX);
+            self.chunks += 1;
             for record in records {
-                if let What::Mark(text) = record.what {
+                if let TraceEventKind::Mark(text) = record.what {
                     self.marks.push(texts[text.0 as usize].clone());
                 }
             }
             ControlFlow::Continue(())
         }
 
-        fn end(&mut self, left_out: u64) {
-            self.left_out = Some(left_out);
+        fn finish(&mut self, omitted: u64) {
+            self.omitted = Some(omitted);
         }
     }
 
     fn mark(recorder: &mut Recorder<'_>, id: u64) {
         let text = recorder.summary(&format_args!("mark {id}"));
-        recorder.record(record(id, What::Mark(text)));
+        recorder.record(record(id, TraceEventKind::Mark(text)));
     }
 
-    fn record(id: u64, what: What) -> Record {
-        Record {
+    fn record(id: u64, kind: TraceEventKind) -> TraceEvent {
+        TraceEvent {
             id,
             cause: 0,
             at: SimTime::from_nanos(id),
             node: NodeId(0),
-            what,
+            what: kind,
         }
     }
 
-    /// The table of texts begins anew twice, and nothing gets another's text.
+    /// The string table is cleared twice, and every event still resolves to the right string.
     #[test]
-    fn every_event_reaches_the_sink_with_its_own_text() {
-        let mut sink = Marks {
-            most: usize::MAX,
-            ..Marks::default()
+    fn text_ids_stay_valid_when_the_table_is_cleared() {
+        let mut sink = MarkSink {
+            max_chunks: usize::MAX,
+            ..MarkSink::default()
         };
         let mut recorder = Recorder::new(false, usize::MAX).into_sink(&mut sink);
         let last = 3 * TEXTS_MAX as u64;
@@ -197,31 +202,36 @@ mod tests {
         assert!(recorder.finish().is_none());
         let all = (1..=last).map(|id| format!("mark {id}"));
         assert!(sink.marks.iter().cloned().eq(all));
-        assert_eq!(sink.left_out, Some(0));
+        assert_eq!(sink.omitted, Some(0));
     }
 
     #[test]
-    fn a_sink_that_breaks_off_is_left_alone() {
-        let mut sink = Marks {
-            most: 1,
-            ..Marks::default()
+    fn recording_stops_when_the_sink_breaks() {
+        let mut sink = MarkSink {
+            max_chunks: 1,
+            ..MarkSink::default()
         };
         let mut recorder = Recorder::new(false, usize::MAX).into_sink(&mut sink);
-        (1..=10 * PIECE as u64).for_each(|id| mark(&mut recorder, id));
+        (1..=10 * EVENTS_PER_CHUNK as u64).for_each(|id| mark(&mut recorder, id));
         assert!(recorder.records.is_empty());
         assert!(recorder.finish().is_none());
-        let rest = 9 * PIECE as u64;
-        assert_eq!((sink.marks.len(), sink.left_out), (PIECE, Some(rest)));
+        let rest = 9 * EVENTS_PER_CHUNK as u64;
+        assert_eq!(
+            (sink.marks.len(), sink.omitted),
+            (EVENTS_PER_CHUNK, Some(rest))
+        );
     }
 
-    /// What is left out costs no memory either.
+    /// Omitted events do not add strings to the table.
     #[test]
     fn keeps_the_first_events_and_counts_the_rest() {
         let mut recorder = Recorder::new(false, 2);
         (1..=5).for_each(|id| mark(&mut recorder, id));
         let text = recorder.summary(&"a timer");
-        recorder.record(record(6, What::Arm(text, Span::ZERO)));
-        let trace = recorder.finish().expect("it is in memory");
+        recorder.record(record(6, TraceEventKind::Arm(text, SimDuration::ZERO)));
+        let trace = recorder
+            .finish()
+            .expect("a recorder without a sink returns its trace");
         assert_eq!((trace.records.len(), trace.left_out), (2, 3));
         assert_eq!(trace.texts, ["mark 1", "mark 2"]);
     }

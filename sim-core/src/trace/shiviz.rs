@@ -1,37 +1,37 @@
-//! A trace for ShiViz (Beschastnikh et al. 2016), which draws space-time diagrams in a browser.
+//! Exports a trace for ShiViz (Beschastnikh et al. 2016), which draws space-time diagrams in a browser.
 //!
-//! The first line is the regular expression by which ShiViz reads the rest, the second would part several runs and is
-//! empty. Then come two lines an event: the process with its vector clock, and what happened. ShiViz wants the clock of a
-//! process to count the events that it sees one by one, so clocks count those that are printed and no others.
+//! The first line is the regular expression that ShiViz uses to parse the log. The second line, the delimiter between
+//! runs, is empty. Each event then takes two lines: the node with its vector clock, and the event's description. ShiViz
+//! requires a node's clock to advance by exactly one per event, so the clocks count only the exported events.
 
-use super::clocks::{self, Vector};
-use super::{Record, Trace, text};
+use super::clocks::{self, VectorTimestamp};
+use super::{Trace, TraceEvent, text};
 
-/// More events than this make no diagram that anybody could read.
+/// The maximum number of events to export. Larger diagrams are unreadable.
 pub const EVENTS_MAX: usize = 2_000;
 
-/// How ShiViz is to read the lines: the first of them.
+/// The regular expression that ShiViz uses to parse events. It is the first line of the output.
 pub const PATTERN: &str = r"(?<host>n\d+) (?<clock>{.*})\n(?<event>.*)";
 
-/// Those events of processes that are `shown`.
+/// Renders the node events for which `shown` returns `true`.
 #[must_use]
-pub fn render(trace: &Trace, shown: impl Fn(&Record) -> bool) -> String {
-    let mut all = format!("{PATTERN}\n\n");
-    for (record, vector) in clocks::of_events::<Vector>(trace, &shown) {
+pub fn render(trace: &Trace, shown: impl Fn(&TraceEvent) -> bool) -> String {
+    let mut output = format!("{PATTERN}\n\n");
+    for (record, vector) in clocks::timestamps::<VectorTimestamp>(trace, &shown) {
         let Some(vector) = vector.filter(|_| shown(record)) else {
             continue;
         };
         let counts = vector
-            .counts()
+            .entries()
             .map(|(node, count)| format!("\"{node}\":{count}"));
         let counts: Vec<String> = counts.collect();
         let line = text::line(trace, record).to_string();
         let words: Vec<&str> = line.split_whitespace().collect();
-        all.push_str(&format!("{} {{{}}}\n", record.node, counts.join(",")));
-        all.push_str(&words.join(" "));
-        all.push('\n');
+        output.push_str(&format!("{} {{{}}}\n", record.node, counts.join(",")));
+        output.push_str(&words.join(" "));
+        output.push('\n');
     }
-    all
+    output
 }
 
 #[cfg(test)]
@@ -39,28 +39,28 @@ mod tests {
     use super::*;
     use crate::kernel::id::NodeId;
     use crate::kernel::time::SimTime;
-    use crate::trace::{TextId, What};
+    use crate::trace::{TextId, TraceEventKind};
 
     #[test]
-    fn two_lines_an_event_after_the_pattern() {
-        let record = |id, node, what| Record {
+    fn renders_pattern_and_two_lines_per_event() {
+        let record = |id, node, kind| TraceEvent {
             id,
             cause: 0,
             at: SimTime::ZERO,
             node: NodeId(node),
-            what,
+            what: kind,
         };
         let text = TextId(0);
         let (from, to, sent) = (NodeId(0), NodeId(1), SimTime::ZERO);
         let trace = Trace {
             records: vec![
-                record(1, 0, What::Request(text)),
-                record(2, 0, What::Send { msg: 1, to, text }),
-                record(3, 0, What::Fault(0)),
+                record(1, 0, TraceEventKind::Request(text)),
+                record(2, 0, TraceEventKind::Send { msg: 1, to, text }),
+                record(3, 0, TraceEventKind::Fault(0)),
                 record(
                     4,
                     1,
-                    What::Recv {
+                    TraceEventKind::Recv {
                         msg: 1,
                         from,
                         sent,
@@ -71,11 +71,11 @@ mod tests {
             texts: vec!["hello".into()],
             ..Trace::default()
         };
-        let all = "(?<host>n\\d+) (?<clock>{.*})\\n(?<event>.*)\n\n\
+        let output = "(?<host>n\\d+) (?<clock>{.*})\\n(?<event>.*)\n\n\
                    n0 {\"n0\":1}\n0.000 n0 request hello\n\
                    n0 {\"n0\":2}\n0.000 n0 send #1 -> n1 hello\n\
                    n1 {\"n0\":2,\"n1\":1}\n0.000 n1 recv #1 <- n0 hello (+0.000)\n";
-        assert_eq!(render(&trace, |_| true), all);
+        assert_eq!(render(&trace, |_| true), output);
         let receipts = render(&trace, |record| record.id == 4);
         assert!(receipts.contains("\nn1 {\"n1\":1}\n"), "{receipts}");
     }

@@ -1,32 +1,32 @@
-//! A trace as text: one event a line, in fixed columns. Snapshots hold exactly this.
+//! Formats a trace as text in fixed columns, one event per line. Snapshot tests use this format.
 
 use std::fmt::{self, Display};
 
-use super::{Record, Trace, What, WhyDropped};
+use super::{DropReason, Trace, TraceEvent, TraceEventKind};
 
-/// One line of a trace, without its number: time in ms, node, kind, what.
+/// Formats one event without its ID: the time in milliseconds, the node, the kind and the details.
 #[must_use]
-pub fn line<'a>(trace: &'a Trace, record: &'a Record) -> impl Display + 'a {
+pub fn line<'a>(trace: &'a Trace, record: &'a TraceEvent) -> impl Display + 'a {
     Line { trace, record }
 }
 
 struct Line<'a> {
     trace: &'a Trace,
-    record: &'a Record,
+    record: &'a TraceEvent,
 }
 
 impl Display for Line<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Line { trace, record } = *self;
         let kind = match record.what {
-            What::Crash(_) => "CRASH",
-            What::Recover(_) => "RECOVER",
-            What::Away(_) => "AWAY",
-            What::Join(_) => "JOIN",
-            What::Fault(_) => "FAULT",
-            What::Over(_) => "OVER",
-            What::Panic => "PANIC",
-            ref what => what.kind(),
+            TraceEventKind::Crash(_) => "CRASH",
+            TraceEventKind::Recover(_) => "RECOVER",
+            TraceEventKind::Away(_) => "AWAY",
+            TraceEventKind::Join(_) => "JOIN",
+            TraceEventKind::Fault(_) => "FAULT",
+            TraceEventKind::Over(_) => "OVER",
+            TraceEventKind::Panic => "PANIC",
+            ref other => other.kind(),
         };
         write!(
             f,
@@ -35,48 +35,52 @@ impl Display for Line<'_> {
             record.node.to_string()
         )?;
         match record.what {
-            What::Request(text)
-            | What::Skip(text)
-            | What::Deliver(text)
-            | What::Disarm(text)
-            | What::Timer(text)
-            | What::Persist(text)
-            | What::Mark(text) => f.write_str(trace.text(text)),
-            What::Arm(text, span) => write!(f, "{} for {}", trace.text(text), span.rounded()),
-            What::Send { msg, to, text } => write!(f, "#{msg} -> {to}  {}", trace.text(text)),
-            What::Recv {
+            TraceEventKind::Request(text)
+            | TraceEventKind::Skip(text)
+            | TraceEventKind::Deliver(text)
+            | TraceEventKind::Disarm(text)
+            | TraceEventKind::Timer(text)
+            | TraceEventKind::Persist(text)
+            | TraceEventKind::Mark(text) => f.write_str(trace.text(text)),
+            TraceEventKind::Arm(text, duration) => {
+                write!(f, "{} for {}", trace.text(text), duration.rounded())
+            }
+            TraceEventKind::Send { msg, to, text } => {
+                write!(f, "#{msg} -> {to}  {}", trace.text(text))
+            }
+            TraceEventKind::Recv {
                 msg, from, text, ..
             } if from == record.node => {
                 write!(f, "#{msg} <- itself  {}", trace.text(text))
             }
-            What::Recv {
+            TraceEventKind::Recv {
                 msg,
                 from,
                 sent,
                 text,
             } => {
-                let took = record.at.since(sent).as_nanos();
+                let latency = record.at.since(sent).as_nanos();
                 write!(
                     f,
                     "#{msg} <- {from}  {}   (+{}.{:03})",
                     trace.text(text),
-                    took / 1_000_000,
-                    took / 1_000 % 1_000
+                    latency / 1_000_000,
+                    latency / 1_000 % 1_000
                 )
             }
-            What::Duplicate {
+            TraceEventKind::Duplicate {
                 msg,
                 to,
                 text,
                 fault,
             }
-            | What::Corrupt {
+            | TraceEventKind::Corrupt {
                 msg,
                 to,
                 text,
                 fault,
             }
-            | What::Hold {
+            | TraceEventKind::Hold {
                 msg,
                 to,
                 text,
@@ -87,44 +91,44 @@ impl Display for Line<'_> {
                 trace.text(text),
                 trace.fault_id(fault)
             ),
-            What::Drop {
+            TraceEventKind::Drop {
                 msg,
                 peer,
                 text,
-                why,
+                why: reason,
             } => {
-                let arrow = if why.is_at_receiver() { "<-" } else { "->" };
+                let arrow = if reason.is_at_receiver() { "<-" } else { "->" };
                 let text = trace.text(text);
                 write!(f, "#{msg} {arrow} {peer}  {text}   (")?;
-                match why {
-                    WhyDropped::Lost(fault)
-                    | WhyDropped::Corrupted(fault)
-                    | WhyDropped::NotSent(fault)
-                    | WhyDropped::NotReceived(fault) => f.write_str(trace.fault_id(fault))?,
-                    WhyDropped::Overflow(fault) => {
+                match reason {
+                    DropReason::Lost(fault)
+                    | DropReason::Corrupted(fault)
+                    | DropReason::NotSent(fault)
+                    | DropReason::NotReceived(fault) => f.write_str(trace.fault_id(fault))?,
+                    DropReason::Overflow(fault) => {
                         write!(f, "queue full: {}", trace.fault_id(fault))?
                     }
-                    WhyDropped::Refused(fault) => write!(f, "refused: {}", trace.fault_id(fault))?,
-                    WhyDropped::Cut(fault) => write!(f, "cut: {}", trace.fault_id(fault))?,
-                    WhyDropped::Down(fault) => {
+                    DropReason::Refused(fault) => write!(f, "refused: {}", trace.fault_id(fault))?,
+                    DropReason::Cut(fault) => write!(f, "cut: {}", trace.fault_id(fault))?,
+                    DropReason::Down(fault) => {
                         write!(f, "{} is down: {}", record.node, trace.fault_id(fault))?
                     }
-                    WhyDropped::NoChannel => write!(f, "{peer} is no neighbour")?,
+                    DropReason::NoChannel => write!(f, "{peer} is not a neighbor")?,
                 }
                 f.write_str(")")
             }
-            What::Crash(fault)
-            | What::Recover(fault)
-            | What::Fault(fault)
-            | What::Over(fault)
-            | What::Away(fault)
-            | What::Join(fault) => f.write_str(trace.fault(fault)),
-            What::Panic => f.write_str("the protocol broke an invariant of its own"),
+            TraceEventKind::Crash(fault)
+            | TraceEventKind::Recover(fault)
+            | TraceEventKind::Fault(fault)
+            | TraceEventKind::Over(fault)
+            | TraceEventKind::Away(fault)
+            | TraceEventKind::Join(fault) => f.write_str(trace.fault_description(fault)),
+            TraceEventKind::Panic => f.write_str("the protocol panicked"),
         }
     }
 }
 
-/// The whole trace, a line an event.
+/// Renders the whole trace, one line per event.
 #[must_use]
 pub fn render(trace: &Trace) -> String {
     let mut text = String::new();

@@ -7,33 +7,33 @@ use abstractions::publish_subscribe;
 use abstractions::replicated_log::ReplicatedLog;
 use abstractions::rpc::Rpc;
 use scenarios::Services;
-use scenarios::family::Family;
 use scenarios::format::{
-    About, Configured, Entry, Fields, Look, Mark, Messages, Need, Problem, Sources, flag, human,
-    json, short, whole,
+    ConfiguredProtocol, Diagnostic, Fields, LinkGuarantee, Look, MarkInfo, MessageComplexity,
+    ProtocolInfo, RegistryEntry, Sources, flag, human, json, short, whole,
 };
-use scenarios::stage::{Experiment, Seen, Watched};
-use sim_core::kernel::property::{self, End, Metric};
+use scenarios::port_spec::PortSpec;
+use scenarios::stage::{Experiment, RecordedObservation, Watched};
+use sim_core::kernel::property::{self, Metric, RunEnd};
 use sim_core::kernel::text::Text;
-use sim_core::sim::{AnyEngine, Verdict};
+use sim_core::sim::{AnyEngine, PropertyVerdict};
 
 /// Stubs for the protocols that the scenario library uses most. They parse the real operations, properties and metrics of their
 /// ports, without the time it takes to compile the protocols with instrumentation.
-pub static REGISTRY: [&dyn Entry; 10] = [
+pub static REGISTRY: [&dyn RegistryEntry; 10] = [
     &Stub::of::<Multicast<Text, Reliable>>("BestEffortMulticast"),
     &Stub::of::<Multicast<Text, Reliable>>("EagerMulticast"),
     &Stub::of::<Multicast<Text, Reliable>>("PushGossip"),
-    &Stub::of::<messaging::Cluster<Messaging>>("PartitionedLog"),
+    &Stub::of::<messaging::MessagingCluster<Messaging>>("PartitionedLog"),
     &Stub::of::<Consensus<Text, Uniform>>("Paxos"),
-    &Stub::of::<messaging::Cluster<Messaging>>("Queue"),
+    &Stub::of::<messaging::MessagingCluster<Messaging>>("Queue"),
     &Stub::of::<ReplicatedLog<Text>>("Raft"),
     &Stub::of::<Rpc<Services>>("ReplicatedService"),
     &Stub::of::<Rpc<Services>>("RetryRpc"),
-    &Stub::of::<publish_subscribe::Cluster>("Topics"),
+    &Stub::of::<publish_subscribe::PubSubCluster>("Topics"),
 ];
 
 /// Renders each diagnostic in every output format.
-pub fn render(sources: &Sources, problems: &[Problem]) {
+pub fn render(sources: &Sources, problems: &[Diagnostic]) {
     for problem in problems {
         let text = sources.text(problem.place.source);
         assert!(
@@ -49,20 +49,20 @@ pub fn render(sources: &Sources, problems: &[Problem]) {
 /// A protocol that can be parsed but not run.
 #[derive(Clone, Copy, Debug)]
 struct Stub {
-    about: About,
+    about: ProtocolInfo,
     operations: &'static [&'static str],
     read_operation: fn(&mut Fields<'_>) -> bool,
-    properties: fn() -> Vec<property::About>,
+    properties: fn() -> Vec<property::PropertyInfo>,
     metrics: fn() -> Vec<Metric>,
 }
 
 impl Stub {
-    const fn of<P: Family>(name: &'static str) -> Stub {
+    const fn of<P: PortSpec>(name: &'static str) -> Stub {
         Stub {
-            about: About {
+            about: ProtocolInfo {
                 name,
-                what: "",
-                messages: Messages::About(""),
+                description: "",
+                messages: MessageComplexity::Approximate(""),
                 source: "",
                 layers: &[],
             },
@@ -80,16 +80,16 @@ impl Stub {
     }
 }
 
-impl Entry for Stub {
-    fn about(&self) -> &About {
+impl RegistryEntry for Stub {
+    fn info(&self) -> &ProtocolInfo {
         &self.about
     }
 
-    fn needs(&self) -> Need {
-        Need::FairLoss
+    fn required_links(&self) -> LinkGuarantee {
+        LinkGuarantee::FairLoss
     }
 
-    fn properties(&self) -> Vec<property::About> {
+    fn properties(&self) -> Vec<property::PropertyInfo> {
         (self.properties)()
     }
 
@@ -97,19 +97,19 @@ impl Entry for Stub {
         (self.metrics)()
     }
 
-    fn marks(&self) -> &'static [Mark] {
+    fn marks(&self) -> &'static [MarkInfo] {
         &[]
     }
 
-    fn read(&self, args: &mut Fields<'_>) -> Box<dyn Configured> {
+    fn read(&self, args: &mut Fields<'_>) -> Box<dyn ConfiguredProtocol> {
         args.field("relay", flag().or(true), "");
         args.field("fanout", whole(1..=100_u64).or(3), "");
         Box::new(*self)
     }
 }
 
-impl Configured for Stub {
-    fn operation(&mut self, fields: &mut Fields<'_>) -> bool {
+impl ConfiguredProtocol for Stub {
+    fn read_operation(&mut self, fields: &mut Fields<'_>) -> bool {
         (self.read_operation)(fields)
     }
 
@@ -117,7 +117,7 @@ impl Configured for Stub {
         self.operations
     }
 
-    fn properties(&self) -> Vec<property::About> {
+    fn properties(&self) -> Vec<property::PropertyInfo> {
         (self.properties)()
     }
 
@@ -129,11 +129,11 @@ impl Configured for Stub {
         vec!["leader_elected", "relay_saved_a_node"]
     }
 
-    fn stage<'s>(&self, _: Experiment) -> Box<AnyEngine<'s>> {
+    fn build_engine<'s>(&self, _: Experiment) -> Box<AnyEngine<'s>> {
         unreachable!("fuzz targets do not run scenarios")
     }
 
-    fn judge(&self, _: &Watched, _: &[Seen], _: &End) -> Vec<Verdict> {
+    fn check(&self, _: &Watched, _: &[RecordedObservation], _: &RunEnd) -> Vec<PropertyVerdict> {
         unreachable!("fuzz targets do not run scenarios")
     }
 }

@@ -8,9 +8,9 @@ use std::sync::LazyLock;
 use libfuzzer_sys::arbitrary::{Result, Unstructured};
 use libfuzzer_sys::fuzz_target;
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::{SimTime, Span};
+use sim_core::kernel::time::{SimDuration, SimTime};
 use udp::peers::Peers;
-use udp::wire::{Bounds, Cluster, Message, Opener, Packer, TAG_LEN, To};
+use udp::wire::{Bounds, Cluster, Decoder, Encoder, Message, Recipients, TAG_LEN};
 
 /// Limits small enough that a short input can trigger every kind of eviction.
 const BOUNDS: Bounds = Bounds {
@@ -20,7 +20,7 @@ const BOUNDS: Bounds = Bounds {
     pair_bytes_max: 4_096,
     pairs_max: 4,
     table_bytes_max: 2 * 4_096 + (128 << 10),
-    reassembly_timeout: Span::from_millis(500),
+    reassembly_timeout: SimDuration::from_millis(500),
 };
 
 /// Magic byte, version, flags and the reserved byte.
@@ -39,7 +39,7 @@ fuzz_target!(|data: &[u8]| {
 
 /// Interprets the input as a sequence of steps, each of which sends a datagram to one receiver or prepares datagrams.
 fn receive(input: &mut Unstructured<'_>) -> Result<()> {
-    let mut opener = Opener::new(&CLUSTER, &BOUNDS);
+    let mut opener = Decoder::new(&CLUSTER, &BOUNDS);
     let mut in_flight: Vec<Vec<u8>> = Vec::new();
     let mut now = 0;
     for _ in 0..64 {
@@ -61,7 +61,7 @@ fn receive(input: &mut Unstructured<'_>) -> Result<()> {
             4 => input.choose(&in_flight)?.clone(),
             _ => corrupted(input.choose(&in_flight)?, input)?,
         };
-        let _ = opener.open(&datagram, SimTime::from_nanos(now), |message| {
+        let _ = opener.decode(&datagram, SimTime::from_nanos(now), |message| {
             assert!(message.body.len() <= BOUNDS.message_bytes_max as usize);
         });
         assert!(opener.table_bytes() <= BOUNDS.table_bytes_max);
@@ -97,10 +97,10 @@ fn corrupted(datagram: &[u8], input: &mut Unstructured<'_>) -> Result<Vec<u8>> {
 /// Generates a message. Identifiers come from small ranges so that messages collide in the reassembly table.
 fn message(input: &mut Unstructured<'_>) -> Result<Message> {
     let to = match input.int_in_range(0..=4_096)? {
-        0 => To::One(NodeId(0)),
+        0 => Recipients::One(NodeId(0)),
         count => {
             let stride: u32 = input.int_in_range(1..=16)?;
-            To::Many((0..count).map(|index| NodeId(index * stride)).collect())
+            Recipients::Many((0..count).map(|index| NodeId(index * stride)).collect())
         }
     };
     Ok(Message {
@@ -111,7 +111,7 @@ fn message(input: &mut Unstructured<'_>) -> Result<Message> {
         event: 0,
         depth: 0,
         sent: SimTime::from_nanos(0),
-        delay: Span::ZERO,
+        delay: SimDuration::ZERO,
         body: vec![0; input.int_in_range(0..=5_000)?],
     })
 }
@@ -119,7 +119,7 @@ fn message(input: &mut Unstructured<'_>) -> Result<Message> {
 /// Encodes a message under the standard limits, which are larger than the receiver's.
 fn pack(message: &Message) -> Vec<Vec<u8>> {
     let mut datagrams = Vec::new();
-    let mut packer = Packer::new(&CLUSTER, &Bounds::STANDARD);
+    let mut packer = Encoder::new(&CLUSTER, &Bounds::STANDARD);
     let _ = packer.push(message, |datagram| datagrams.push(datagram.to_vec()));
     packer.flush(|datagram| datagrams.push(datagram.to_vec()));
     datagrams

@@ -6,14 +6,14 @@ use harness::{REGISTRY, render};
 use libfuzzer_sys::fuzz_target;
 use scenarios::format::{Overrides, Sources, read};
 use scenarios::overlay::read_file;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 /// Reads the input both as a latency table and as a network trace. Their parsers are reachable only through a scenario.
 const SCENARIO: &str = r#"(name: "a", nodes: 2, protocol: Raft, network: (regions: (matrix: "input"), recorded: "input"))"#;
 
 fuzz_target!(|text: &str| {
     match read_file(text, None) {
-        Ok(graph) => drop(graph.lengths(Some(Span::from_millis(1)))),
+        Ok(graph) => drop(graph.latencies(Some(SimDuration::from_millis(1)))),
         Err(error) => drop(error.to_string()),
     }
 
@@ -23,6 +23,6 @@ fuzz_target!(|text: &str| {
         let file = sources.add("fuzz.ron", SCENARIO);
         sources.add("input", text);
         let reading = read(&sources, file, &Overrides::default(), &REGISTRY);
-        render(&sources, &reading.problems);
+        render(&sources, &reading.diagnostics);
     }
 });

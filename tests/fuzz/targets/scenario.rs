@@ -18,9 +18,9 @@ fuzz_target!(|text: &str| {
 
     let mut overrides = Overrides::default();
     let reading = read(&sources, file, &overrides, &REGISTRY);
-    render(&sources, &reading.problems);
+    render(&sources, &reading.diagnostics);
     let is_valid = reading
-        .problems
+        .diagnostics
         .iter()
         .all(|problem| problem.severity == Severity::Warning);
     assert_eq!(
@@ -43,7 +43,7 @@ fuzz_target!(|text: &str| {
         overrides.variant = Some(sources.add("--variant", &reading.variants[index].name));
         render(
             &sources,
-            &read(&sources, file, &overrides, &REGISTRY).problems,
+            &read(&sources, file, &overrides, &REGISTRY).diagnostics,
         );
     }
 });

@@ -5,9 +5,9 @@
 use std::{env, fs, process};
 
 use libfuzzer_sys::fuzz_target;
-use scenarios::trace::{Reader, Whole, Writer};
+use scenarios::trace::{LoadedTrace, TraceReader, TraceWriter};
 use sim_core::trace::{
-    Record, Trace, causes, csv, dot, jsonl, mermaid, otlp, pcapng, perfetto, shiviz, text,
+    Trace, TraceEvent, causes, csv, dot, jsonl, mermaid, otlp, pcapng, perfetto, shiviz, text,
 };
 
 /// Length of a frame header: the body's length, the checksum of that length, and the body's checksum.
@@ -50,8 +50,8 @@ fn with_valid_frames(data: &[u8]) -> Vec<u8> {
     bytes
 }
 
-fn read_trace(bytes: &[u8]) -> Option<Whole> {
-    let whole = Reader::new(bytes).and_then(Reader::whole);
+fn read_trace(bytes: &[u8]) -> Option<LoadedTrace> {
+    let whole = TraceReader::new(bytes).and_then(TraceReader::whole);
     whole.map_err(|error| error.to_string()).ok()
 }
 
@@ -63,10 +63,10 @@ fn read_recording(bytes: &[u8]) {
 }
 
 fn export(trace: &Trace) {
-    let all: Vec<&Record> = trace.records.iter().collect();
+    let all: Vec<&TraceEvent> = trace.records.iter().collect();
     for record in &all {
         let _ = csv::write(&mut String::new(), trace, record);
-        let _ = causes::of(trace, record.id);
+        let _ = causes::causal_chain(trace, record.id);
     }
     let _ = text::render(trace);
     let _ = jsonl::render(trace);
@@ -78,9 +78,9 @@ fn export(trace: &Trace) {
     let _ = shiviz::render(trace, |_| true);
 }
 
-fn assert_round_trip(whole: &Whole) {
-    let mut writer = Writer::new(Vec::new(), &whole.header).expect("the header is short");
-    writer.keep(&whole.trace);
+fn assert_round_trip(whole: &LoadedTrace) {
+    let mut writer = TraceWriter::new(Vec::new(), &whole.header).expect("the header is short");
+    writer.write_trace(&whole.trace);
     let bytes = writer.finish(0).expect("the trace is short");
     let again = read_trace(&bytes).expect("a written trace is readable");
     assert_eq!(jsonl::render(&again.trace), jsonl::render(&whole.trace));

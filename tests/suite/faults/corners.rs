@@ -1,24 +1,24 @@
-//! Where faults meet: two of one sort at one process, a crash while another fault holds, a lie about one's own name.
+//! Fault interactions: two faults of one kind on one process, a crash during another fault, and forged sender IDs.
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Group;
 use sim_core::kernel::random::{Delay, Probability};
-use sim_core::sim::{Action, DiskFault, Fault, Lasting, Setup, Trigger};
+use sim_core::sim::{Action, DiskFault, Fault, FaultDuration, Setup, Trigger};
 
 use super::{Move, crash, ms, run, to};
 
 const ONE: NodeId = NodeId(1);
 
-fn fault(number: u32, at: u64, action: Action, lasting: Lasting) -> Fault {
+fn fault(number: u32, at: u64, action: Action, duration: FaultDuration) -> Fault {
     Fault {
         number,
         trigger: Trigger::At(ms(at)),
         action,
-        lasting,
+        duration,
     }
 }
 
-fn slow(number: u32, at: u64, takes: u64, lasting: Lasting) -> Fault {
+fn slow(number: u32, at: u64, takes: u64, lasting: FaultDuration) -> Fault {
     let processing = Delay::Fixed(ms(takes)).sampler().expect("a law");
     let action = Action::Slow {
         node: ONE,
@@ -27,30 +27,30 @@ fn slow(number: u32, at: u64, takes: u64, lasting: Lasting) -> Fault {
     fault(number, at, action, lasting)
 }
 
-fn disk(number: u32, at: u64, flaw: DiskFault, lasting: Lasting) -> Fault {
-    fault(number, at, Action::Disk { node: ONE, flaw }, lasting)
+fn disk(number: u32, at: u64, kind: DiskFault, lasting: FaultDuration) -> Fault {
+    fault(number, at, Action::Disk { node: ONE, kind }, lasting)
 }
 
-fn slow_disk(number: u32, at: u64, takes: u64, lasting: Lasting) -> Fault {
+fn slow_disk(number: u32, at: u64, takes: u64, lasting: FaultDuration) -> Fault {
     let latency = Delay::Fixed(ms(takes)).sampler().expect("a law");
     disk(number, at, DiskFault::Slow(latency), lasting)
 }
 
-/// The end of a fault ends that fault, not another of its sort.
+/// Ending a fault does not end another fault of the same kind.
 #[test]
-fn the_end_of_one_fault_leaves_the_other() {
+fn ending_one_fault_keeps_the_other_active() {
     let told = [(2, 1, Move::Count), (20, 1, Move::Count)];
     let both = vec![
-        slow(0, 1, 3, Lasting::Until(ms(10))),
-        slow(1, 1, 5, Lasting::Forever),
+        slow(0, 1, 3, FaultDuration::Until(ms(10))),
+        slow(1, 1, 5, FaultDuration::Forever),
     ];
     let (said, _) = run(Setup::new(2, 0), both, &told);
     assert_eq!(said, ["7.000 n1 told 1", "25.000 n1 told 2"]);
 
     let told = [(2, 1, Move::Write(1)), (20, 1, Move::Write(2))];
     let both = vec![
-        slow_disk(0, 1, 3, Lasting::Until(ms(10))),
-        slow_disk(1, 1, 5, Lasting::Forever),
+        slow_disk(0, 1, 3, FaultDuration::Until(ms(10))),
+        slow_disk(1, 1, 5, FaultDuration::Forever),
     ];
     let (said, _) = run(Setup::new(2, 0), both, &told);
     assert_eq!(
@@ -60,9 +60,9 @@ fn the_end_of_one_fault_leaves_the_other() {
 
     let risky = |count, number, lasting| disk(number, 1, DiskFault::LosesWrites(count), lasting);
     let both = vec![
-        risky(2, 0, Lasting::Forever),
-        risky(1, 1, Lasting::Until(ms(10))),
-        crash(Trigger::At(ms(30)), Lasting::For(ms(1)), false),
+        risky(2, 0, FaultDuration::Forever),
+        risky(1, 1, FaultDuration::Until(ms(10))),
+        crash(Trigger::At(ms(30)), FaultDuration::For(ms(1)), false),
     ];
     let (said, _) = run(Setup::new(2, 0), both, &told);
     assert_eq!(said[4], "31.000 n1 life 2 with []");
@@ -71,7 +71,7 @@ fn the_end_of_one_fault_leaves_the_other() {
         fault(
             number,
             1,
-            Action::Delay {
+            Action::DelaySends {
                 node: ONE,
                 by: ms(by),
             },
@@ -79,27 +79,27 @@ fn the_end_of_one_fault_leaves_the_other() {
         )
     };
     let both = vec![
-        late(0, 3, Lasting::Until(ms(10))),
-        late(1, 5, Lasting::Forever),
+        late(0, 3, FaultDuration::Until(ms(10))),
+        late(1, 5, FaultDuration::Forever),
     ];
     let told = [(2, 1, Move::Send(1, to(0))), (20, 1, Move::Send(2, to(0)))];
     let (said, _) = run(Setup::new(2, 0), both, &told);
     assert_eq!(said, ["8.000 n0 1 from n1", "26.000 n0 2 from n1"]);
 }
 
-/// Two drifts that together would stop a clock leave what is left of them when one is over.
+/// Two drifts that add up to a stopped clock are undone separately: when one ends, the other still applies.
 #[test]
-fn drifts_add_up_and_come_apart() {
+fn drifts_are_additive_and_end_independently() {
     let drift = |number, lasting| {
-        let action = Action::Drift {
+        let action = Action::ClockDrift {
             node: ONE,
             ppm: -600_000,
         };
         fault(number, 0, action, lasting)
     };
     let both = vec![
-        drift(0, Lasting::Until(ms(1000))),
-        drift(1, Lasting::Forever),
+        drift(0, FaultDuration::Until(ms(1000))),
+        drift(1, FaultDuration::Forever),
     ];
     let told = [(1000, 1, Move::Look), (2000, 1, Move::Look)];
     let (said, _) = run(Setup::new(2, 0), both, &told);
@@ -109,8 +109,8 @@ fn drifts_add_up_and_come_apart() {
 #[test]
 fn a_lost_disk_is_an_empty_disk() {
     let faults = vec![
-        disk(0, 0, DiskFault::Full(2), Lasting::Forever),
-        crash(Trigger::At(ms(5)), Lasting::For(ms(1)), true),
+        disk(0, 0, DiskFault::Full(2), FaultDuration::Forever),
+        crash(Trigger::At(ms(5)), FaultDuration::For(ms(1)), true),
     ];
     let told = [
         (1, 1, Move::Write(1)),
@@ -125,13 +125,13 @@ fn a_lost_disk_is_an_empty_disk() {
     assert_eq!(outcome.crashed.len(), 1, "the fifth does not fit");
 }
 
-/// The draws of one fault do not depend on whether another was there before it.
+/// The random draws of a fault do not depend on the faults listed before it.
 #[test]
-fn a_fault_taken_away_leaves_the_draws_of_another() {
+fn removing_a_fault_keeps_the_draws_of_other_faults() {
     let half = Probability::ratio(1, 2).expect("a probability");
     let told: Vec<(u64, u32, Move)> = (1..30).map(|at| (at, 1, Move::Write(7))).collect();
-    let fails = || disk(0, 5, DiskFault::Fails(half), Lasting::Forever);
-    let before = disk(1, 0, DiskFault::LosesWrites(1), Lasting::Until(ms(3)));
+    let fails = || disk(0, 5, DiskFault::Fails(half), FaultDuration::Forever);
+    let before = disk(1, 0, DiskFault::LosesWrites(1), FaultDuration::Until(ms(3)));
     let (alone, _) = run(Setup::new(2, 3), vec![fails()], &told);
     let (after, _) = run(Setup::new(2, 3), vec![before, fails()], &told);
     assert_eq!(alone, after);
@@ -147,7 +147,7 @@ fn a_fault_taken_away_leaves_the_draws_of_another() {
             node: ONE,
             processing,
         };
-        fault(0, 20, action, Lasting::Forever)
+        fault(0, 20, action, FaultDuration::Forever)
     };
     let told = [
         (2, 1, Move::Count),
@@ -155,20 +155,21 @@ fn a_fault_taken_away_leaves_the_draws_of_another() {
         (40, 1, Move::Count),
     ];
     let (alone, _) = run(Setup::new(2, 3), vec![random()], &told);
-    let before = slow(1, 1, 3, Lasting::Until(ms(10)));
+    let before = slow(1, 1, 3, FaultDuration::Until(ms(10)));
     let (after, _) = run(Setup::new(2, 3), vec![before, random()], &told);
     assert_eq!(alone[1..], after[1..]);
 }
 
-/// In another's name is what others hear: whoever lies knows itself, and whoever is named has still received something.
+/// Only other nodes see a forged sender ID. The forger sees its own ID, and the impersonated node still receives the
+/// message.
 #[test]
-fn a_forged_name_is_the_name_of_another() {
+fn forged_sender_is_visible_only_to_other_nodes() {
     let forge = |sender| {
-        let action = Action::Forge {
+        let action = Action::ForgeSender {
             node: ONE,
             sender: NodeId(sender),
         };
-        fault(0, 0, action, Lasting::Forever)
+        fault(0, 0, action, FaultDuration::Forever)
     };
     let told = [(1, 1, Move::Send(1, Group::All))];
     let (said, outcome) = run(Setup::new(3, 0), vec![forge(2)], &told);
@@ -183,19 +184,19 @@ fn a_forged_name_is_the_name_of_another() {
     assert_eq!((outcome.counters.received, outcome.counters.depth), (2, 1));
 }
 
-/// A recovery while other faults hold: an omission and a bad disk stay, a pause ends with the life it befell.
+/// Omission and disk faults persist across a restart. A pause ends with the incarnation that it targeted.
 #[test]
-fn a_recovery_finds_the_other_faults() {
+fn omission_and_disk_faults_survive_restart() {
     let omit = Action::Omit {
         node: ONE,
         send: Probability::ALWAYS,
         receive: Probability::NEVER,
     };
     let faults = vec![
-        fault(1, 0, omit, Lasting::Forever),
-        fault(2, 1, Action::Pause(ONE), Lasting::Until(ms(50))),
-        slow_disk(3, 0, 5, Lasting::Forever),
-        crash(Trigger::At(ms(3)), Lasting::For(ms(1)), false),
+        fault(1, 0, omit, FaultDuration::Forever),
+        fault(2, 1, Action::Pause(ONE), FaultDuration::Until(ms(50))),
+        slow_disk(3, 0, 5, FaultDuration::Forever),
+        crash(Trigger::At(ms(3)), FaultDuration::For(ms(1)), false),
     ];
     let told = [
         (2, 1, Move::Count),
@@ -216,12 +217,12 @@ fn a_recovery_finds_the_other_faults() {
     assert_eq!(outcome.counters.omitted, 1);
 }
 
-/// A crash while timers wait behind a pause, a slow handler or a write leaves nothing that keeps the run from falling
-/// quiet.
+/// A crash discards timers that are queued behind a pause, a slow handler or a write, so the run can still become
+/// quiescent.
 #[test]
-fn a_crash_forgets_timers_that_waited() {
-    let down = || crash(Trigger::At(ms(10)), Lasting::For(ms(2)), false);
-    let pause = fault(1, 2, Action::Pause(ONE), Lasting::Until(ms(30)));
+fn crash_discards_queued_timers() {
+    let down = || crash(Trigger::At(ms(10)), FaultDuration::For(ms(2)), false);
+    let pause = fault(1, 2, Action::Pause(ONE), FaultDuration::Until(ms(30)));
     let told = [
         (1, 1, Move::Arm(ms(3))),
         (5, 1, Move::Write(1)),
@@ -229,12 +230,16 @@ fn a_crash_forgets_timers_that_waited() {
     ];
     for other in [
         pause,
-        slow(1, 2, 20, Lasting::Forever),
-        slow_disk(1, 2, 20, Lasting::Forever),
+        slow(1, 2, 20, FaultDuration::Forever),
+        slow_disk(1, 2, 20, FaultDuration::Forever),
     ] {
         let action = format!("{:?}", other.action);
         let (said, outcome) = run(Setup::new(2, 0), vec![other, down()], &told);
-        assert_eq!(outcome.ended, sim_core::sim::Ended::Quiescent, "{action}");
+        assert_eq!(
+            outcome.stop_reason,
+            sim_core::sim::StopReason::Quiescent,
+            "{action}"
+        );
         assert!(said.iter().any(|said| said.contains("life 2")), "{action}");
         assert!(
             said.last().is_some_and(|said| said.contains("rang")),
@@ -243,12 +248,20 @@ fn a_crash_forgets_timers_that_waited() {
     }
 }
 
-/// A mark that is left while a process recovers may bring it down again, once for each fault that waits for it.
+/// A mark emitted during recovery can crash the process again, once for each fault that it triggers.
 #[test]
-fn a_fault_may_strike_in_the_handler_of_a_recovery() {
-    let again = crash(Trigger::AfterEffects(ONE, 3), Lasting::For(ms(4)), false);
+fn fault_can_fire_during_recovery() {
+    let again = crash(
+        Trigger::AfterEffects(ONE, 3),
+        FaultDuration::For(ms(4)),
+        false,
+    );
     let faults = vec![
-        crash(Trigger::AfterEffects(ONE, 2), Lasting::For(ms(1)), false),
+        crash(
+            Trigger::AfterEffects(ONE, 2),
+            FaultDuration::For(ms(1)),
+            false,
+        ),
         Fault { number: 1, ..again },
     ];
     let told = [(1, 1, Move::Count), (9, 1, Move::Count)];
@@ -265,36 +278,36 @@ fn a_fault_may_strike_in_the_handler_of_a_recovery() {
     assert_eq!(outcome.counters.recoveries, 2);
 }
 
-/// A fault whose end is past when it strikes lasts no time: a crash is a restart.
+/// A fault whose end time has passed when it fires has zero duration, so a crash becomes an immediate restart.
 #[test]
-fn an_end_that_is_past_is_at_once() {
-    let down = crash(Trigger::At(ms(5)), Lasting::Until(ms(2)), false);
+fn fault_with_past_end_time_ends_immediately() {
+    let down = crash(Trigger::At(ms(5)), FaultDuration::Until(ms(2)), false);
     let (said, outcome) = run(Setup::new(2, 0), vec![down], &[(6, 1, Move::Count)]);
     assert_eq!(said, ["5.000 n1 life 2 with []", "6.000 n1 told 1"]);
     assert_eq!(outcome.faults[0].fired, 1);
 }
 
-/// Several faults that wait for sends cut one group send more than once, and own copies do not count.
+/// Several send-triggered faults can interrupt the same group send. Messages to self do not count toward the trigger.
 #[test]
-fn alarms_in_the_middle_of_a_group_send() {
+fn triggers_fire_during_a_group_send() {
     let omit = Action::Omit {
         node: ONE,
         send: Probability::ALWAYS,
         receive: Probability::NEVER,
     };
-    let after = |number, copies, action, lasting| Fault {
+    let after = |number, copies, action, duration| Fault {
         number,
         trigger: Trigger::AfterSends(ONE, copies),
         action,
-        lasting,
+        duration,
     };
     let down = Action::Crash {
         node: ONE,
         disk_lost: false,
     };
     let faults = vec![
-        after(1, 4, down, Lasting::Forever),
-        after(0, 2, omit, Lasting::Forever),
+        after(1, 4, down, FaultDuration::Forever),
+        after(0, 2, omit, FaultDuration::Forever),
     ];
     let (said, outcome) = run(
         Setup::new(6, 0),
@@ -319,18 +332,18 @@ fn alarms_in_the_middle_of_a_group_send() {
     );
 }
 
-/// What a partition holds finds its way whatever became of its sender, and its receiver if it is up by then.
+/// A message held by a partition is delivered even if its sender has crashed, provided that the receiver is up by then.
 #[test]
 fn held_messages_outlive_their_sender() {
     let mut setup = Setup::new(3, 0);
-    setup.network.holds = true;
-    let cut = Action::Cut {
-        cut: sim_core::sim::Cut::Isolated([NodeId(1)].into_iter().collect()),
+    setup.network.buffer_during_partition = true;
+    let cut = Action::Partition {
+        partition: sim_core::sim::NetworkPartition::Isolated([NodeId(1)].into_iter().collect()),
         flap: None,
     };
     let faults = vec![
-        fault(1, 0, cut, Lasting::Until(ms(10))),
-        crash(Trigger::At(ms(5)), Lasting::For(ms(2)), false),
+        fault(1, 0, cut, FaultDuration::Until(ms(10))),
+        crash(Trigger::At(ms(5)), FaultDuration::For(ms(2)), false),
     ];
     let told = [
         (1, 1, Move::Send(1, Group::Others)),

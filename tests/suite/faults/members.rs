@@ -1,18 +1,18 @@
 //! Processes that join and leave their group.
 
 use sim_core::kernel::prelude::*;
-use sim_core::sim::{Action, Fault, Lasting, Setup, Trigger};
+use sim_core::sim::{Action, Fault, FaultDuration, Setup, Trigger};
 
 use super::{Move, crash, fault, ms, run, to};
 
 const ONE: NodeId = NodeId(1);
 
 fn at(time: u64, action: Action) -> Fault {
-    fault(Trigger::At(ms(time)), action, Lasting::Forever)
+    fault(Trigger::At(ms(time)), action, FaultDuration::Forever)
 }
 
 #[test]
-fn who_joins_was_not_there_before() {
+fn joining_process_is_absent_before_it_joins() {
     let told = [
         (1, 0, Move::Send(1, to(1))),
         (2, 1, Move::Count),
@@ -31,7 +31,7 @@ fn who_joins_was_not_there_before() {
 }
 
 #[test]
-fn who_leaves_has_the_last_word_and_comes_back_with_its_disk() {
+fn leaving_process_runs_its_handler_and_rejoins_with_its_disk() {
     let faults = vec![at(9, Action::Join(ONE)), at(4, Action::Leave(ONE))];
     let told = [
         (1, 1, Move::Write(7)),
@@ -59,14 +59,20 @@ fn who_leaves_has_the_last_word_and_comes_back_with_its_disk() {
     );
 }
 
-/// A crash that is to end does not bring back who has left, and nobody joins who has crashed.
+/// A scheduled restart does not bring back a process that has left, and a crashed process cannot join.
 #[test]
-fn crashes_and_departures_do_not_mix() {
-    let down = |from, until| crash(Trigger::At(ms(from)), Lasting::Until(ms(until)), false);
+fn restart_does_not_undo_leave_and_join_does_not_undo_crash() {
+    let down = |from, until| {
+        crash(
+            Trigger::At(ms(from)),
+            FaultDuration::Until(ms(until)),
+            false,
+        )
+    };
     let faults = vec![at(2, Action::Leave(ONE)), down(3, 5)];
     let (said, _) = run(Setup::new(2, 0), faults, &[]);
     assert_eq!(said, ["2.000 n1 bye", "3.000 n0 99 from n1"]);
-    // It leaves at the very start, so that it is no newcomer.
+    // The process leaves at time zero, so it counts as an initial member.
     let faults = vec![
         at(0, Action::Leave(ONE)),
         at(1, Action::Join(ONE)),
@@ -81,13 +87,13 @@ fn crashes_and_departures_do_not_mix() {
     );
 }
 
-/// Whoever is paused takes no step, not even the last one.
+/// A paused process takes no steps, so its leave handler does not run.
 #[test]
-fn who_cannot_speak_leaves_without_a_word() {
+fn paused_process_leaves_silently() {
     let pause = fault(
         Trigger::At(ms(1)),
         Action::Pause(ONE),
-        Lasting::Until(ms(9)),
+        FaultDuration::Until(ms(9)),
     );
     let (said, _) = run(
         Setup::new(2, 0),
@@ -97,13 +103,13 @@ fn who_cannot_speak_leaves_without_a_word() {
     assert!(said.is_empty(), "{said:?}");
 }
 
-/// Whoever is to leave when something happens has to join before.
+/// A process with an event-triggered leave can still be a late joiner.
 #[test]
-fn who_leaves_on_an_event_need_not_be_a_founder() {
+fn event_triggered_leave_does_not_imply_initial_membership() {
     let leaves = fault(
         Trigger::AfterSends(ONE, 1),
         Action::Leave(ONE),
-        Lasting::Forever,
+        FaultDuration::Forever,
     );
     let told = [
         (1, 1, Move::Count),

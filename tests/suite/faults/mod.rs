@@ -1,4 +1,4 @@
-//! What each fault does to a process or to a message, told by the trace of a puppet.
+//! Tests the effect of each fault on processes and messages, using the output of a scripted node.
 
 mod corners;
 mod members;
@@ -9,10 +9,10 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
-use sim_core::sim::{Action, Fault, Lasting, Nodes, Outcome, Setup, Sim, Trigger};
+use sim_core::sim::{Action, Fault, FaultDuration, NodeBitSet, Setup, Sim, SimOutcome, Trigger};
 use sim_core::trace::{Recorder, text};
 
-/// Does what it is told, says what happens to it, and remembers: in vain, unless it writes it down.
+/// A scripted node that executes requests and reports every event. Its state is lost in a crash unless it is persisted.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Puppet {
     told: u32,
@@ -28,15 +28,15 @@ impl Port for Strings {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 enum Move {
-    /// Say what the wall clock and the monotonic clock show, in ms.
+    /// Reports the wall clock and the monotonic clock, in milliseconds.
     Look,
-    /// Send a number.
+    /// Sends a number.
     Send(u8, Group),
-    /// Write a number, say that it is written, and send it to process 0.
+    /// Persists a number, reports the write, and sends the number to process 0.
     Write(u8),
-    /// Arm a timer.
-    Arm(Span),
-    /// Say how often it was told something in this life, and leave a mark.
+    /// Sets a timer.
+    Arm(SimDuration),
+    /// Reports the number of requests in this incarnation and emits a mark.
     Count,
 }
 
@@ -55,7 +55,7 @@ impl fmt::Display for Said {
     }
 }
 
-/// What puppets send each other.
+/// The message that scripted nodes exchange.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Data(u8);
 
@@ -125,25 +125,25 @@ impl Protocol for Puppet {
     }
 }
 
-const fn ms(n: u64) -> Span {
-    Span::from_millis(n)
+const fn ms(n: u64) -> SimDuration {
+    SimDuration::from_millis(n)
 }
 
-fn nodes(list: &[u32]) -> Nodes {
+fn nodes(list: &[u32]) -> NodeBitSet {
     list.iter().copied().map(NodeId).collect()
 }
 
-fn fault(trigger: Trigger, action: Action, lasting: Lasting) -> Fault {
+fn fault(trigger: Trigger, action: Action, duration: FaultDuration) -> Fault {
     Fault {
         number: 0,
         trigger,
         action,
-        lasting,
+        duration,
     }
 }
 
-/// A crash of process 1.
-fn crash(trigger: Trigger, lasting: Lasting, disk_lost: bool) -> Fault {
+/// Returns a fault that crashes process 1.
+fn crash(trigger: Trigger, lasting: FaultDuration, disk_lost: bool) -> Fault {
     let action = Action::Crash {
         node: NodeId(1),
         disk_lost,
@@ -151,9 +151,14 @@ fn crash(trigger: Trigger, lasting: Lasting, disk_lost: bool) -> Fault {
     fault(trigger, action, lasting)
 }
 
-/// A run of puppets that are told something at a time in ms: what was said, `time node what`, and the outcome.
-fn run(mut setup: Setup, faults: Vec<Fault>, told: &[(u64, u32, Move)]) -> (Vec<String>, Outcome) {
-    setup.counted = setup.counted.max(4);
+/// Runs scripted nodes with requests at the given times, in milliseconds. Returns their output as `time node text`
+/// lines, and the outcome.
+fn run(
+    mut setup: Setup,
+    faults: Vec<Fault>,
+    told: &[(u64, u32, Move)],
+) -> (Vec<String>, SimOutcome) {
+    setup.counted_faults = setup.counted_faults.max(4);
     setup.faults = faults;
     let mut sim = Sim::new(setup, |_| Puppet { told: 0 });
     sim.record(Recorder::new(true, 10_000).with_faults(vec!["faults[0]: a fault".to_owned()]));

@@ -1,4 +1,5 @@
-//! Faults of the network: partitions, bursts, queues, laws of a direction, corruption, overlays; and lies on the wire.
+//! Network faults: partitions, burst loss, queueing, per-direction distributions, corruption, overlays and forged
+//! messages.
 
 use std::sync::Arc;
 
@@ -6,20 +7,20 @@ use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;
 use sim_core::sim::{
-    Action, Bandwidth, Between, Condition, Conditions, Cut, Lasting, Late, Loss, MeasuredChannel,
-    Setup, SingleCopies, Stabilisation, Trigger,
+    Action, Bandwidth, ChannelOverride, DelayedMessages, FaultDuration, LinkSample, LinkTrace,
+    Loss, MessageScript, NetworkPartition, PartialSynchrony, RecordedChannel, Setup, Trigger,
 };
 
 use super::{Move, fault, ms, nodes, run, to};
 
 #[test]
-fn what_is_cut_is_lost_or_waits_for_the_heal() {
+fn partition_drops_messages_or_holds_them_until_healed() {
     let cut = || {
-        let action = Action::Cut {
-            cut: Cut::OneWay(nodes(&[0]), nodes(&[1])),
+        let action = Action::Partition {
+            partition: NetworkPartition::OneWay(nodes(&[0]), nodes(&[1])),
             flap: None,
         };
-        fault(Trigger::At(ms(2)), action, Lasting::Until(ms(10)))
+        fault(Trigger::At(ms(2)), action, FaultDuration::Until(ms(10)))
     };
     let told = [
         (1, 0, Move::Send(1, to(1))),
@@ -37,20 +38,20 @@ fn what_is_cut_is_lost_or_waits_for_the_heal() {
     assert_eq!(said, lost);
     assert_eq!((outcome.counters.cut, outcome.faults[0].fired), (1, 1));
     let mut setup = Setup::new(3, 0);
-    setup.network.holds = true;
+    setup.network.buffer_during_partition = true;
     let (said, outcome) = run(setup, vec![cut()], &told);
     assert_eq!(said[3..], ["11.000 n1 2 from n0", "12.000 n1 4 from n0"]);
     assert_eq!((outcome.counters.cut, outcome.counters.held), (0, 1));
 }
 
-/// It is overtaken, and everything else is as before.
+/// Later messages arrive before the delayed message and are otherwise unaffected.
 #[test]
-fn a_single_message_is_late() {
-    let mut copies = SingleCopies::default();
+fn delay_fault_affects_a_single_message() {
+    let mut copies = MessageScript::default();
     copies.add((NodeId(0), NodeId(1), "Data".to_owned()), 1, Some(ms(5)));
     let mut setup = Setup::new(3, 0);
-    setup.counted = 1;
-    setup.network.late = Some(Late { copies, number: 0 });
+    setup.counted_faults = 1;
+    setup.network.delayed = Some(DelayedMessages { copies, number: 0 });
     let told = [
         (1, 0, Move::Send(2, to(1))),
         (2, 0, Move::Send(2, to(1))),
@@ -67,12 +68,12 @@ fn a_single_message_is_late() {
 }
 
 #[test]
-fn a_flapping_cut_opens_and_closes_and_keeps_nobody_waiting() {
-    let action = Action::Cut {
-        cut: Cut::Isolated(nodes(&[1])),
+fn flapping_partition_toggles_and_allows_quiescence() {
+    let action = Action::Partition {
+        partition: NetworkPartition::Isolated(nodes(&[1])),
         flap: Some((ms(2), ms(3))),
     };
-    let flap = fault(Trigger::At(ms(1)), action, Lasting::Forever);
+    let flap = fault(Trigger::At(ms(1)), action, FaultDuration::Forever);
     let told: Vec<(u64, u32, Move)> = (0..12)
         .map(|at| (at, 0, Move::Send(u8::try_from(at).expect("small"), to(1))))
         .collect();
@@ -81,7 +82,8 @@ fn a_flapping_cut_opens_and_closes_and_keeps_nobody_waiting() {
         .iter()
         .filter_map(|line| line.split(' ').nth(2))
         .collect();
-    // Closed from 1 to 3, 6 to 8, 11 to 13 ms. A request of the same instant was planned before the flap, and comes first.
+    // The link is down from 1 to 3, 6 to 8 and 11 to 13 ms. A request at the same instant was scheduled before the
+    // flap, so it runs first.
     assert_eq!(arrived, ["0", "4", "5", "6", "9", "10", "11"]);
     assert!(
         outcome.at.as_nanos() < 20_000_000,
@@ -89,10 +91,11 @@ fn a_flapping_cut_opens_and_closes_and_keeps_nobody_waiting() {
     );
 }
 
-/// A byte a millisecond, then nothing for a while, and from the start again; later messages take longer, and all of them are lost.
+/// The recorded channel carries one byte per millisecond, stalls, and then repeats. Later messages have a higher
+/// latency and are all lost.
 #[test]
-fn a_channel_fares_as_it_was_recorded() {
-    let condition = |from, bits, delay, loss| Condition {
+fn channel_follows_recorded_trace() {
+    let condition = |from, bits, delay, loss| LinkSample {
         from: ms(from),
         bits_per_second: Some(bits),
         delay: ms(delay),
@@ -104,10 +107,10 @@ fn a_channel_fares_as_it_was_recorded() {
         condition(10, 0, 5, never),
         condition(20, 8_000, 5, always),
     ];
-    let recorded = Conditions::measured(&all, ms(30)).expect("a recording");
+    let recorded = LinkTrace::from_samples(&all, ms(30)).expect("a recording");
     let mut setup = Setup::new(2, 0);
-    setup.network.law.recorded = Some(MeasuredChannel {
-        conditions: Arc::new(recorded),
+    setup.network.default_channel.recorded = Some(RecordedChannel {
+        trace: Arc::new(recorded),
         queue: 2,
     });
     let told = [(1, 1), (1, 2), (1, 3), (12, 4), (25, 5), (32, 6)];
@@ -127,9 +130,9 @@ fn a_channel_fares_as_it_was_recorded() {
 }
 
 #[test]
-fn bursts_bandwidth_and_order_belong_to_a_channel() {
+fn burst_loss_bandwidth_and_ordering_are_per_channel() {
     let mut setup = Setup::new(3, 0);
-    setup.network.law.loss = Loss::GilbertElliott {
+    setup.network.default_channel.loss = Loss::GilbertElliott {
         to_bad: Probability::ALWAYS,
         to_good: Probability::ALWAYS,
         good: Probability::NEVER,
@@ -145,9 +148,9 @@ fn bursts_bandwidth_and_order_belong_to_a_channel() {
         "bad first, then good"
     );
 
-    // One byte a millisecond, and room for three.
+    // The bandwidth is one byte per millisecond, and the queue capacity is three.
     let mut setup = Setup::new(3, 0);
-    setup.network.law.bandwidth = Some(Bandwidth {
+    setup.network.default_channel.bandwidth = Some(Bandwidth {
         bits_per_second: 8_000,
         queue: 3,
     });
@@ -168,7 +171,7 @@ fn bursts_bandwidth_and_order_belong_to_a_channel() {
         min: ms(1),
         max: ms(100),
     };
-    setup.network.law.latency = wide.sampler().expect("a law");
+    setup.network.default_channel.latency = wide.sampler().expect("a law");
     let order = |setup: Setup| -> Vec<u32> {
         let told: Vec<(u64, u32, Move)> = (1..30).map(|n| (1, 0, Move::Send(n, to(1)))).collect();
         let (said, _) = run(setup, vec![], &told);
@@ -177,21 +180,21 @@ fn bursts_bandwidth_and_order_belong_to_a_channel() {
             .collect()
     };
     assert!(!order(setup.clone()).is_sorted(), "free delays reorder");
-    setup.network.law.fifo = true;
+    setup.network.default_channel.fifo = true;
     assert!(order(setup).is_sorted());
 }
 
 #[test]
-fn directions_have_laws_of_their_own_and_a_bound_after_gst() {
+fn latency_is_per_direction_and_bounded_after_gst() {
     let mut setup = Setup::new(2, 0);
-    let mut law = setup.network.law.clone();
-    law.latency = Delay::Fixed(ms(100)).sampler().expect("a law");
-    setup.network.between.push(Between {
+    let mut model = setup.network.default_channel.clone();
+    model.latency = Delay::Fixed(ms(100)).sampler().expect("a law");
+    setup.network.overrides.push(ChannelOverride {
         from: nodes(&[0]),
         to: nodes(&[1]),
-        law,
+        model,
     });
-    setup.network.stabilisation = Some(Stabilisation {
+    setup.network.partial_synchrony = Some(PartialSynchrony {
         gst: ms(50),
         bound: ms(20),
     });
@@ -214,7 +217,7 @@ fn directions_have_laws_of_their_own_and_a_bound_after_gst() {
 #[test]
 fn a_checksum_turns_corruption_into_loss() {
     let mut setup = Setup::new(2, 0);
-    setup.network.law.corrupt = Probability::ALWAYS;
+    setup.network.default_channel.corrupt = Probability::ALWAYS;
     let told = [(1, 0, Move::Send(64, to(1)))];
     let (said, outcome) = run(setup.clone(), vec![], &told);
     assert_eq!((said.len(), outcome.counters.corrupted), (0, 1));
@@ -230,7 +233,7 @@ fn a_checksum_turns_corruption_into_loss() {
 }
 
 #[test]
-fn an_overlay_has_channels_between_neighbours_only() {
+fn overlay_connects_only_neighbors() {
     let mut setup = Setup::new(4, 0);
     let edge = |a, b| (NodeId(a), NodeId(b));
     setup.network.overlay = Overlay::from_edges(4, [edge(0, 1), edge(1, 2), edge(2, 3)]);
@@ -259,8 +262,8 @@ fn an_overlay_has_channels_between_neighbours_only() {
 #[test]
 fn on_a_bus_a_group_send_is_one_frame() {
     let mut setup = Setup::new(4, 0);
-    setup.network.shared = true;
-    setup.network.law.bandwidth = Some(Bandwidth {
+    setup.network.shared_medium = true;
+    setup.network.default_channel.bandwidth = Some(Bandwidth {
         bits_per_second: 8_000,
         queue: 100,
     });
@@ -272,44 +275,52 @@ fn on_a_bus_a_group_send_is_one_frame() {
     assert_eq!(outcome.counters.frames, 2);
     assert_eq!(said[0], "3.000 n1 1 from n0");
     assert_eq!(said[3], "4.000 n2 2 from n1", "it waits for the medium");
-    // A fault that falls in the middle of the send leaves it one frame.
+    // The send is still one frame if a fault fires in the middle of it.
     let mut setup = Setup::new(4, 0);
-    setup.network.shared = true;
-    let action = Action::Step {
+    setup.network.shared_medium = true;
+    let action = Action::ClockStep {
         node: NodeId(0),
         by: 1,
     };
-    let step = fault(Trigger::AfterSends(NodeId(0), 1), action, Lasting::Forever);
+    let step = fault(
+        Trigger::AfterSends(NodeId(0), 1),
+        action,
+        FaultDuration::Forever,
+    );
     let told = [(1, 0, Move::Send(1, Group::Others))];
     let (said, outcome) = run(setup, vec![step], &told);
     assert_eq!((said.len(), outcome.counters.frames), (3, 1));
 }
 
 #[test]
-fn a_forged_message_bears_another_name_and_a_late_one_is_late() {
-    let forge = Action::Forge {
+fn byzantine_node_forges_and_delays_messages() {
+    let forge = Action::ForgeSender {
         node: NodeId(1),
         sender: NodeId(2),
     };
     let told = [(1, 1, Move::Send(1, to(0))), (9, 1, Move::Send(2, to(0)))];
-    let turned = fault(Trigger::At(ms(5)), forge, Lasting::Forever);
+    let turned = fault(Trigger::At(ms(5)), forge, FaultDuration::Forever);
     let (said, outcome) = run(Setup::new(3, 0), vec![turned], &told);
     assert_eq!(said, ["2.000 n0 1 from n1", "10.000 n0 2 from n2"]);
     assert_eq!(outcome.faults[0].fired, 1);
-    let delay = Action::Delay {
+    let delay = Action::DelaySends {
         node: NodeId(1),
         by: ms(30),
     };
-    let late = fault(Trigger::AfterSends(NodeId(1), 1), delay, Lasting::Forever);
+    let late = fault(
+        Trigger::AfterSends(NodeId(1), 1),
+        delay,
+        FaultDuration::Forever,
+    );
     let (said, _) = run(Setup::new(3, 0), vec![late], &told);
     assert_eq!(said, ["2.000 n0 1 from n1", "40.000 n0 2 from n1"]);
 }
 
-/// What is forged is the name: who receives a message in its own name has received one from another process, and a forger
-/// that talks to itself has not.
+/// Message counts use the real sender. A message forged with the receiver's ID counts as remote, and a forger's message
+/// to itself does not.
 #[test]
-fn a_forged_name_changes_no_counts() {
-    let forge = Action::Forge {
+fn forged_sender_does_not_change_message_counts() {
+    let forge = Action::ForgeSender {
         node: NodeId(1),
         sender: NodeId(2),
     };
@@ -318,7 +329,7 @@ fn a_forged_name_changes_no_counts() {
         (2, 1, Move::Send(2, to(1))),
         (3, 1, Move::Send(3, Group::All)),
     ];
-    let turned = fault(Trigger::Start, forge, Lasting::Forever);
+    let turned = fault(Trigger::Start, forge, FaultDuration::Forever);
     let (_, outcome) = run(Setup::new(3, 0), vec![turned], &told);
     assert_eq!(
         (outcome.counters.messages, outcome.counters.received),

@@ -1,16 +1,16 @@
-//! Faults of processes: crashes, disks, pauses, slowness, omissions, clocks, and what triggers wait for.
+//! Process faults (crashes, disk faults, pauses, slowdowns, omissions and clock faults) and fault triggers.
 
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;
 use sim_core::kernel::time::SimTime;
-use sim_core::sim::{Action, DiskFault, Ended, Fault, Lasting, Setup, Sim, Trigger};
+use sim_core::sim::{Action, DiskFault, Fault, FaultDuration, Setup, Sim, StopReason, Trigger};
 use sim_core::trace::Recorder;
 
 use super::{Move, Puppet, crash, fault, ms, run, to};
 
 #[test]
-fn a_process_that_recovers_knows_what_its_disk_holds_and_nothing_else() {
-    let down = |disk_lost| crash(Trigger::At(ms(5)), Lasting::Until(ms(8)), disk_lost);
+fn restart_keeps_only_persisted_state() {
+    let down = |disk_lost| crash(Trigger::At(ms(5)), FaultDuration::Until(ms(8)), disk_lost);
     let told = [
         (1, 1, Move::Write(7)),
         (2, 1, Move::Arm(ms(100))),
@@ -38,12 +38,12 @@ fn a_process_that_recovers_knows_what_its_disk_holds_and_nothing_else() {
     assert_eq!(said[2], "8.000 n1 life 2 with []", "amnesia");
 }
 
-/// `Persist` is a barrier: what follows a write is not visible before the write is durable.
+/// `Persist` is a barrier: effects after a write are not visible until the write is durable.
 #[test]
-fn a_crash_falls_between_any_two_effects() {
+fn crash_can_occur_between_any_two_effects() {
     let at = |effects| Trigger::AfterEffects(NodeId(1), effects);
     let visible = |trigger| {
-        let back = crash(trigger, Lasting::For(ms(1)), false);
+        let back = crash(trigger, FaultDuration::For(ms(1)), false);
         run(Setup::new(2, 0), vec![back], &[(1, 1, Move::Write(7))]).0
     };
     assert_eq!(visible(at(1)), ["2.000 n1 life 2 with [7]"]);
@@ -62,14 +62,14 @@ fn a_crash_falls_between_any_two_effects() {
 }
 
 #[test]
-fn a_slow_disk_holds_up_what_follows_a_write() {
+fn slow_disk_delays_effects_after_a_write() {
     let latency = Delay::Fixed(ms(10)).sampler().expect("a law");
     let slow = |trigger| {
         let action = Action::Disk {
             node: NodeId(1),
-            flaw: DiskFault::Slow(latency.clone()),
+            kind: DiskFault::Slow(latency.clone()),
         };
-        fault(trigger, action, Lasting::Forever)
+        fault(trigger, action, FaultDuration::Forever)
     };
     let told = [(1, 1, Move::Write(7)), (2, 1, Move::Count)];
     let (said, outcome) = run(Setup::new(2, 0), vec![slow(Trigger::Start)], &told);
@@ -82,34 +82,34 @@ fn a_slow_disk_holds_up_what_follows_a_write() {
         ]
     );
     assert_eq!(outcome.faults[0].fired, 1);
-    // A crash while the write is under way: nothing of it ever was.
-    let down = crash(Trigger::At(ms(5)), Lasting::For(ms(1)), false);
+    // A crash during the write loses the entire write.
+    let down = crash(Trigger::At(ms(5)), FaultDuration::For(ms(1)), false);
     let (said, _) = run(Setup::new(2, 0), vec![slow(Trigger::Start), down], &told);
     assert_eq!(said, ["6.000 n1 life 2 with []"]);
 }
 
 #[test]
-fn bad_disks_lose_writes_or_stop_their_process() {
-    let flawed = |flaw| {
+fn disk_faults_lose_writes_or_stop_the_process() {
+    let flawed = |kind| {
         let action = Action::Disk {
             node: NodeId(1),
-            flaw,
+            kind,
         };
-        fault(Trigger::Start, action, Lasting::Forever)
+        fault(Trigger::Start, action, FaultDuration::Forever)
     };
     let told = [
         (1, 1, Move::Write(1)),
         (2, 1, Move::Write(2)),
         (3, 1, Move::Write(3)),
     ];
-    let life = |flaw| {
-        let mut down = crash(Trigger::At(ms(5)), Lasting::For(ms(1)), false);
+    let life = |kind| {
+        let mut down = crash(Trigger::At(ms(5)), FaultDuration::For(ms(1)), false);
         down.number = 1;
         let mut setup = Setup::new(2, 0);
-        setup.counted = 2;
+        setup.counted_faults = 2;
         let mut sim = Sim::new(
             Setup {
-                faults: vec![flawed(flaw), down],
+                faults: vec![flawed(kind), down],
                 ..setup
             },
             |_| Puppet { told: 0 },
@@ -128,18 +128,18 @@ fn bad_disks_lose_writes_or_stop_their_process() {
         life(DiskFault::LosesWrites(2)),
         (lived("life 2 with [1]"), 2)
     );
-    assert_eq!(life(DiskFault::Tears), (lived("life 2 with [1, 2]"), 1));
-    // A process that cannot store stops, and nobody restarts it.
+    assert_eq!(life(DiskFault::TornWrite), (lived("life 2 with [1, 2]"), 1));
+    // A process whose write fails stops and is not restarted.
     assert_eq!(life(DiskFault::Full(2)), (None, 1));
     assert_eq!(life(DiskFault::Fails(Probability::ALWAYS)), (None, 1));
 }
 
 #[test]
-fn a_paused_process_takes_everything_late_and_in_order() {
+fn paused_process_handles_inputs_in_order_on_resume() {
     let pause = fault(
         Trigger::At(ms(2)),
         Action::Pause(NodeId(1)),
-        Lasting::Until(ms(10)),
+        FaultDuration::Until(ms(10)),
     );
     let told = [
         (1, 1, Move::Arm(ms(4))),
@@ -154,28 +154,28 @@ fn a_paused_process_takes_everything_late_and_in_order() {
     assert_eq!(outcome.counters.timers, 1);
 }
 
-/// A pause that outlasts the run leaves messages waiting: nothing is quiet, and no promise is broken yet.
+/// If a pause outlasts the run, messages stay queued. The run is not quiescent, and no property is violated yet.
 #[test]
-fn a_run_is_not_quiet_while_messages_wait_for_a_paused_process() {
+fn messages_queued_for_paused_process_prevent_quiescence() {
     let mut setup = Setup::new(2, 0);
-    setup.limits.at = ms(50);
+    setup.limits.max_time = ms(50);
     let pause = |until| fault(Trigger::At(ms(2)), Action::Pause(NodeId(1)), until);
     let told = [(3, 0, Move::Send(9, to(1)))];
-    for until in [Lasting::Until(ms(90)), Lasting::Forever] {
+    for until in [FaultDuration::Until(ms(90)), FaultDuration::Forever] {
         let (said, outcome) = run(setup.clone(), vec![pause(until)], &told);
-        assert_eq!((said.len(), outcome.ended), (0, Ended::Time));
+        assert_eq!((said.len(), outcome.stop_reason), (0, StopReason::Time));
         assert_eq!(outcome.at, SimTime::ZERO.after(ms(50)));
     }
 }
 
 #[test]
-fn a_slow_process_works_on_one_thing_after_the_other() {
+fn slow_process_handles_inputs_sequentially() {
     let processing = Delay::Fixed(ms(5)).sampler().expect("a law");
     let action = Action::Slow {
         node: NodeId(1),
         processing: processing.clone(),
     };
-    let slow = fault(Trigger::Start, action, Lasting::Until(ms(12)));
+    let slow = fault(Trigger::Start, action, FaultDuration::Until(ms(12)));
     let told = [
         (1, 1, Move::Count),
         (2, 1, Move::Count),
@@ -187,26 +187,26 @@ fn a_slow_process_works_on_one_thing_after_the_other() {
         ["6.000 n1 told 1", "11.000 n1 told 2", "20.000 n1 told 3"]
     );
     assert_eq!(outcome.faults[0].fired, 2);
-    // A crash throws away what it was working on, and what waited.
+    // A crash discards the input being processed and all queued inputs.
     let slow = fault(
         Trigger::Start,
         Action::Slow {
             node: NodeId(1),
             processing,
         },
-        Lasting::Forever,
+        FaultDuration::Forever,
     );
-    let down = crash(Trigger::At(ms(3)), Lasting::Forever, false);
+    let down = crash(Trigger::At(ms(3)), FaultDuration::Forever, false);
     let (said, outcome) = run(Setup::new(2, 0), vec![slow, down], &told);
     assert_eq!(said, [""; 0]);
     assert_eq!(outcome.counters.requests_to_crashed, 3);
 }
 
-/// Whichever of two struck last, and whichever ends first.
+/// The order in which the two faults start and end does not matter.
 #[test]
-fn the_end_of_a_fault_leaves_others_of_its_kind_in_force() {
+fn ending_a_fault_keeps_others_of_its_kind_active() {
     let law = |n| Delay::Fixed(ms(n)).sampler().expect("a law");
-    let both = |action: &dyn Fn(u64) -> Action, lasting: [Lasting; 2], what| {
+    let both = |action: &dyn Fn(u64) -> Action, lasting: [FaultDuration; 2], what| {
         let faults = (0..)
             .zip([5, 3])
             .zip(lasting)
@@ -215,7 +215,7 @@ fn the_end_of_a_fault_leaves_others_of_its_kind_in_force() {
                 ..fault(Trigger::Start, action(n), lasting)
             });
         let mut setup = Setup::new(2, 0);
-        setup.counted = 2;
+        setup.counted_faults = 2;
         run(setup, faults.collect(), &[(20, 1, what)]).0[0].clone()
     };
     let node = NodeId(1);
@@ -225,11 +225,11 @@ fn the_end_of_a_fault_leaves_others_of_its_kind_in_force() {
     };
     let disk = |n| Action::Disk {
         node,
-        flaw: DiskFault::Slow(law(n)),
+        kind: DiskFault::Slow(law(n)),
     };
     let (first, second) = (
-        [Lasting::Until(ms(10)), Lasting::Forever],
-        [Lasting::Forever, Lasting::Until(ms(10))],
+        [FaultDuration::Until(ms(10)), FaultDuration::Forever],
+        [FaultDuration::Forever, FaultDuration::Until(ms(10))],
     );
     assert_eq!(both(&processing, first, Move::Count), "23.000 n1 told 1");
     assert_eq!(both(&processing, second, Move::Count), "25.000 n1 told 1");
@@ -237,20 +237,20 @@ fn the_end_of_a_fault_leaves_others_of_its_kind_in_force() {
     assert_eq!(both(&disk, second, Move::Write(7)), "25.000 n1 wrote 7");
 }
 
-/// A disk that was lost is empty, and has room again.
+/// Losing a disk frees its capacity.
 #[test]
-fn an_empty_disk_is_not_full() {
+fn disk_loss_frees_capacity() {
     let action = Action::Disk {
         node: NodeId(1),
-        flaw: DiskFault::Full(2),
+        kind: DiskFault::Full(2),
     };
-    let small = fault(Trigger::Start, action, Lasting::Forever);
+    let small = fault(Trigger::Start, action, FaultDuration::Forever);
     let told = [
         (1, 1, Move::Write(1)),
         (2, 1, Move::Write(2)),
         (9, 1, Move::Write(3)),
     ];
-    let down = |disk_lost| crash(Trigger::At(ms(5)), Lasting::For(ms(1)), disk_lost);
+    let down = |disk_lost| crash(Trigger::At(ms(5)), FaultDuration::For(ms(1)), disk_lost);
     let last = |disk_lost| {
         let (said, _) = run(
             Setup::new(2, 0),
@@ -272,7 +272,7 @@ fn omissions_are_counted_on_both_sides() {
             send,
             receive,
         };
-        fault(Trigger::Start, action, Lasting::Until(ms(5)))
+        fault(Trigger::Start, action, FaultDuration::Until(ms(5)))
     };
     let told = [
         (1, 1, Move::Send(1, Group::Others)),
@@ -295,26 +295,26 @@ fn omissions_are_counted_on_both_sides() {
 }
 
 #[test]
-fn clocks_are_off_drift_and_are_set() {
+fn clocks_skew_drift_and_step() {
     let strikes = [
-        Action::Skew {
+        Action::ClockSkew {
             node: NodeId(1),
             by: -500_000_000,
         },
-        Action::Drift {
+        Action::ClockDrift {
             node: NodeId(1),
             ppm: 100_000,
         },
     ];
     let mut faults: Vec<Fault> = strikes
         .into_iter()
-        .map(|action| fault(Trigger::Start, action, Lasting::Forever))
+        .map(|action| fault(Trigger::Start, action, FaultDuration::Forever))
         .collect();
-    let step = Action::Step {
+    let step = Action::ClockStep {
         node: NodeId(1),
         by: -1_000_000_000,
     };
-    faults.push(fault(Trigger::At(ms(1500)), step, Lasting::Forever));
+    faults.push(fault(Trigger::At(ms(1500)), step, FaultDuration::Forever));
     let told = [
         (1000, 0, Move::Look),
         (1000, 1, Move::Look),
@@ -331,12 +331,12 @@ fn clocks_are_off_drift_and_are_set() {
             "2100.000 n1 rang",
         ]
     );
-    // Two looks at the skewed clock, two at the drifting one and a timer, and one step.
+    // Two reads of the skewed clock, two reads and a timer on the drifting clock, and one clock step.
     assert_eq!(outcome.faults[0].fired, 2 + 3 + 1);
 }
 
 #[test]
-fn faults_wait_for_receipts_and_marks() {
+fn faults_trigger_on_receives_and_marks() {
     let told = [
         (1, 0, Move::Send(1, to(1))),
         (2, 0, Move::Send(2, to(1))),
@@ -347,12 +347,12 @@ fn faults_wait_for_receipts_and_marks() {
     let down = |trigger| {
         let (said, _) = run(
             Setup::new(2, 0),
-            vec![crash(trigger, Lasting::Forever, false)],
+            vec![crash(trigger, FaultDuration::Forever, false)],
             &told,
         );
         said.len()
     };
-    let receipts = |kind: Option<&str>, count| Trigger::AfterReceipts {
+    let receipts = |kind: Option<&str>, count| Trigger::AfterReceives {
         node: Some(NodeId(1)),
         kind: kind.map(str::to_owned),
         count,

@@ -1,26 +1,26 @@
-//! Mutants: a broken layer above honest consensus is caught by exactly the property that it breaks.
+//! Mutation tests: a buggy layer above correct consensus is caught by exactly the properties that it violates.
 
 use protocols::consensus::property::{askable, checker};
 use protocols::consensus::{Consensus, Decide, Paxos, PaxosSettings, Propose, Uniform};
-use protocols::link::Assumed;
+use protocols::link::AssumedLink;
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::Finding;
+use sim_core::kernel::property::CheckResult;
 use sim_core::sim::{Fault, Setup, Sim, Trigger};
 
-/// How a layer above Paxos misbehaves.
+/// A bug in the layer above Paxos.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Bug {
     None,
-    /// Node 2 keeps its decision to itself.
-    KeepsItBack,
-    /// Everybody decides what nobody has proposed.
-    Invents,
-    /// Node 2 decides the same twice.
+    /// Node 2 never reports its decision.
+    WithholdsDecision,
+    /// Every node decides a value that was never proposed.
+    DecidesUnproposedValue,
+    /// Node 2 decides the same value twice.
     DecidesTwice,
-    /// Node 2 decides what was proposed and not chosen.
+    /// Node 2 decides a value that was proposed but not chosen.
     Contradicts,
-    /// Node 2 decides its own value at once.
-    IsHasty,
+    /// Node 2 immediately decides its own value.
+    DecidesImmediately,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -37,14 +37,14 @@ impl Protocol for Mutant {
         match event {
             Event::Boot(_) => (),
             Event::Request(proposal) => {
-                if self.0 == Bug::IsHasty && is_it {
+                if self.0 == Bug::DecidesImmediately && is_it {
                     fx.indicate(Decide(proposal.0));
                 }
                 fx.request(proposal);
             }
             Event::Indication(decision) => match self.0 {
-                Bug::KeepsItBack if is_it => (),
-                Bug::Invents => fx.indicate(Decide(9)),
+                Bug::WithholdsDecision if is_it => (),
+                Bug::DecidesUnproposedValue => fx.indicate(Decide(9)),
                 Bug::DecidesTwice if is_it => {
                     fx.indicate(decision.clone());
                     fx.indicate(decision);
@@ -57,50 +57,53 @@ impl Protocol for Mutant {
     }
 }
 
-/// The names of the properties that are violated if nodes 0 and 2 propose 1 and 2.
+/// Returns the names of the violated properties when nodes 0 and 2 propose 1 and 2.
 fn caught(bug: Bug, crash: Option<Fault>) -> Vec<&'static str> {
     let settings = PaxosSettings {
-        timeout: Span::from_millis(100),
-        backoff: Span::from_millis(10),
+        timeout: SimDuration::from_millis(100),
+        backoff: SimDuration::from_millis(10),
         bug: None,
     };
     let mut setup = Setup::new(5, 1);
-    setup.counted = 1;
+    setup.counted_faults = 1;
     setup.faults.extend(crash);
     let mut sim = Sim::new(setup, |_| {
         Mutant(bug)
             .over(Paxos::new(settings))
-            .over(Assumed::<_, Perfect>::new())
+            .over(AssumedLink::<_, Perfect>::new())
     });
     for (node, value) in [(0, 1), (2, 2)] {
         let proposal = Propose(value);
-        sim.request(Span::from_millis(1), NodeId(node), proposal);
+        sim.request(SimDuration::from_millis(1), NodeId(node), proposal);
     }
     for about in askable::<Uniform>() {
         let property = checker(about.name, 5).expect("what can be asked is judged");
-        sim.watch(property, Span::from_secs(5));
+        sim.watch(property, SimDuration::from_secs(5));
     }
     let verdicts = sim.run().verdicts;
     let violated = askable::<Uniform>()
         .zip(verdicts)
-        .filter(|(_, verdict)| matches!(verdict.finding, Finding::Violated(_)));
+        .filter(|(_, verdict)| matches!(verdict.result, CheckResult::Violated(_)));
     violated.map(|(about, _)| about.name).collect()
 }
 
 #[test]
 fn each_mutant_is_caught_by_exactly_its_property() {
     assert_eq!(caught(Bug::None, None), [""; 0]);
-    assert_eq!(caught(Bug::KeepsItBack, None), ["termination"]);
-    assert_eq!(caught(Bug::Invents, None), ["validity"]);
+    assert_eq!(caught(Bug::WithholdsDecision, None), ["termination"]);
+    assert_eq!(caught(Bug::DecidesUnproposedValue, None), ["validity"]);
     assert_eq!(caught(Bug::DecidesTwice, None), ["integrity"]);
-    // Whoever breaks agreement among the correct breaks the uniform one too: it is the stronger promise.
+    // Uniform agreement is stronger than agreement, so a violation of agreement violates both.
     let both = ["uniform_agreement", "agreement"];
     assert_eq!(caught(Bug::Contradicts, None), both);
 }
 
-/// It decides, crashes before anybody hears of its value, and the others decide differently.
+/// A node decides and crashes before any other node receives its value. The other nodes decide a different value.
 #[test]
-fn uniform_agreement_alone_sees_a_decision_by_a_process_that_dies() {
+fn only_uniform_agreement_covers_decisions_of_crashed_processes() {
     let crash = Fault::crash(0, NodeId(2), Trigger::AfterSends(NodeId(2), 0));
-    assert_eq!(caught(Bug::IsHasty, Some(crash)), ["uniform_agreement"]);
+    assert_eq!(
+        caught(Bug::DecidesImmediately, Some(crash)),
+        ["uniform_agreement"]
+    );
 }

@@ -1,26 +1,26 @@
-//! Batches of a producer: how many messages are in one, and how long they wait for each other. Messages come at random, `rate` a
-//! millisecond; a batch goes when it has `most` messages, or 5 ms after its first one. Then a batch has min(most, 1 + Poisson(rate · 5))
-//! messages on average.
+//! Producer batching: batch size and batching delay. Messages arrive as a Poisson process, `rate` per millisecond. A
+//! batch is sent when it has `most` messages, or 5 ms after its first message. The mean batch size is then the mean of
+//! min(most, 1 + Poisson(rate · 5)).
 
 use scenarios::format::{Overrides, Sources, read};
-use scenarios::run::{Options, run};
+use scenarios::run::{RunOptions, run};
 use shipped::shipped;
 
 use super::{compare, mean, seed_sets};
 
-/// So many messages a run.
+/// Number of messages per run.
 const MESSAGES: u32 = 10_000;
 
-/// A rate, the most messages of a batch, how many it has on average, and how long a message waits on average in milliseconds.
+/// Arrival rate, maximum batch size, mean batch size, and mean batching delay in milliseconds.
 ///
-/// In the second row a batch is never full before 5 ms are over, in the third one nearly always.
+/// In the second row, a batch never fills within 5 ms. In the third row, it nearly always does.
 const ROWS: [(u32, u32, f64, Option<f64>); 3] = [
     (1, 10, 5.946, None),
     (1, 100, 6.0, Some(2.917)),
     (4, 10, 9.997, Some(1.125)),
 ];
 
-/// Messages a batch, and how long one waits, in milliseconds.
+/// Returns the mean batch size and the mean batching delay in milliseconds.
 fn measured(rate: u32, most: u32, seed: u64) -> (f64, f64) {
     let text = format!(
         r#"Scenario(name: "batches", seed: {seed}, nodes: 3, network: (latency: Fixed("0ns")), trace: Off,
@@ -34,9 +34,9 @@ fn measured(rate: u32, most: u32, seed: u64) -> (f64, f64) {
     let mut sources = Sources::new();
     let file = sources.add("batches.ron", text);
     let reading = read(&sources, file, &Overrides::default(), shipped().entries());
-    let problems = reading.problems;
+    let problems = reading.diagnostics;
     let scenario = reading.scenario.unwrap_or_else(|| panic!("{problems:?}"));
-    let metrics = run(&scenario, Options::default()).metrics;
+    let metrics = run(&scenario, RunOptions::default()).metrics;
     let batches = metrics.of_kind("messages", "Batch").expect("it is counted");
     let mut times = metrics.sampled();
     let (_, waited) = times
@@ -70,7 +70,7 @@ fn batches(runs: u64, errors: f64) {
 }
 
 #[test]
-fn a_batch_is_as_large_and_as_late_as_published() {
+fn batch_size_and_delay_are_as_published() {
     batches(3, 3.0);
 }
 

@@ -1,7 +1,7 @@
-//! Published facts about logical time, found again by running: exact, one run for each size of the group, with delays of
-//! any length.
+//! Reproduces published results for logical clocks. The checks are exact and use one run per group size, with arbitrary
+//! delays.
 //!
-//! Happens-before is found again without any clock, as the set of all events that can be reached backwards.
+//! The tests compute happens-before independently of any clock, by backward reachability.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -9,23 +9,24 @@ use std::fmt::Display;
 use std::rc::Rc;
 
 use protocols::clock::{
-    AnyClock, Clock, ClockKind, Clocked, Hybrid, HybridTime, Said, Stamping, Timed, Timestamp,
+    AnyClock, Clock, ClockKind, Clocked, HybridClock, HybridTime, Indication, Timed, Timestamp,
+    Timestamping,
 };
-use protocols::link::Assumed;
-use protocols::multicast::{Basic, BestEffort, Cast, Deliver};
+use protocols::link::AssumedLink;
+use protocols::multicast::{Basic, BestEffort, Broadcast, Deliver};
 use protocols::register::{
-    LastWriterWins, Operation, Register, Reply, Stamping as RegisterStamping,
+    LastWriterWins, Register, RegisterOperation, Reply, TimestampKind as RegisterStamping,
 };
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use sim_core::kernel::random::Delay;
-use sim_core::sim::{Action, Fault, Lasting, Setup, Sim, Trigger};
+use sim_core::sim::{Action, Fault, FaultDuration, Setup, Sim, Trigger};
 
 use super::show;
 
-/// A row of the table: exact, or within a bound.
+/// Prints a table row for an exact value or a bound.
 fn row(what: &str, published: impl ToString, measured: impl Display) {
     let published = published.to_string();
     let tolerance = if published.starts_with(['<', '>']) {
@@ -36,11 +37,11 @@ fn row(what: &str, published: impl ToString, measured: impl Display) {
     show(what, published, measured, tolerance);
 }
 
-/// Writes down what is said at a port.
+/// A recorder of the events at a port.
 #[derive(Clone, Debug)]
 struct Listener<P: Port>(Rc<RefCell<Notes<P>>>);
 
-/// What was heard, and of whom.
+/// The recorded events and their nodes.
 type Notes<P> = Vec<(NodeId, Heard<P>)>;
 
 #[derive(Clone, Debug)]
@@ -60,60 +61,63 @@ impl<P: Port> std::hash::Hash for Listener<P> {
 }
 
 impl<P: Port> Property<P> for Listener<P> {
-    fn see(&mut self, _: Moment, fact: &Fact<'_, P>) -> Result<(), Violation> {
+    fn observe(&mut self, _: Moment, fact: &Observation<'_, P>) -> Result<(), Violation> {
         let heard = match fact {
-            Fact::Requested(node, request) => (*node, Heard::Requested((*request).clone())),
-            Fact::Indicated(node, said) => (*node, Heard::Indicated((*said).clone())),
+            Observation::Requested(node, request) => (*node, Heard::Requested((*request).clone())),
+            Observation::Indicated(node, said) => (*node, Heard::Indicated((*said).clone())),
             _ => return Ok(()),
         };
         self.0.borrow_mut().push(heard);
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::NotExercised
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::NotExercised
     }
 }
 
-/// A group on a network whose delays are anything from nothing to 50 ms.
+/// Returns a group whose network delays range from 0 to 50 ms.
 fn setup(nodes: u32) -> Setup {
     let mut setup = Setup::new(nodes, u64::from(nodes));
     let delay = Delay::Uniform {
-        min: Span::ZERO,
-        max: Span::from_millis(50),
+        min: SimDuration::ZERO,
+        max: SimDuration::from_millis(50),
     };
-    setup.network.law.latency = delay.sampler().expect("a law");
-    setup.counted = 1;
+    setup.network.default_channel.latency = delay.sampler().expect("a law");
+    setup.counted_faults = 1;
     setup
 }
 
-/// When the processes are asked for something, and which one: `each` times a process on the average, within half a second.
-fn asked(nodes: u32, each: u32) -> impl Iterator<Item = (Span, NodeId, u32)> {
+/// Returns the times and nodes of requests: on average `each` per process, within half a second.
+fn asked(nodes: u32, each: u32) -> impl Iterator<Item = (SimDuration, NodeId, u32)> {
     let mut random = ChaCha8Rng::seed_from_u64(u64::from(nodes));
     (0..nodes * each).map(move |what| {
-        let at = Span::from_nanos(random.random_range(0..500_000_000));
+        let at = SimDuration::from_nanos(random.random_range(0..500_000_000));
         (at, NodeId(random.random_range(0..nodes)), what)
     })
 }
 
-/// One stamped event, and all that came before it by their places.
+/// A timestamped event and the indexes of all events that happened before it.
 struct StampedEvent<T> {
     at: T,
     past: BTreeSet<usize>,
 }
 
-/// Happens-before among what was said. Payloads are unique, and no two casts of a process have the same stamp.
-fn history<P: Payload, T: Timestamp>(said: &[(NodeId, Said<P, T>)]) -> Vec<StampedEvent<T>> {
+/// Computes happens-before for the indications. Payloads are unique, and no two broadcasts of a process have the same
+/// timestamp.
+fn history<P: Payload, T: Timestamp>(said: &[(NodeId, Indication<P, T>)]) -> Vec<StampedEvent<T>> {
     let mut last: BTreeMap<NodeId, usize> = BTreeMap::new();
     let mut casts: BTreeMap<(NodeId, &T), usize> = BTreeMap::new();
     let mut all: Vec<StampedEvent<T>> = Vec::new();
     for (place, (node, said)) in said.iter().enumerate() {
         let cause = match said {
-            Said::Cast(timed) => {
+            Indication::Cast(timed) => {
                 casts.insert((*node, &timed.at), place);
                 None
             }
-            Said::Delivered { message, cast, .. } => Some(casts[&(message.origin, cast)]),
+            Indication::Delivered {
+                message, sent_at, ..
+            } => Some(casts[&(message.origin, sent_at)]),
         };
         let before = last.insert(*node, place);
         let mut past = BTreeSet::new();
@@ -121,20 +125,20 @@ fn history<P: Payload, T: Timestamp>(said: &[(NodeId, Said<P, T>)]) -> Vec<Stamp
             past.extend(&all[earlier].past);
             past.insert(earlier);
         }
-        let at = said.at().clone();
+        let at = said.timestamp().clone();
         all.push(StampedEvent { at, past });
     }
     all
 }
 
-/// What stamps claim of every ordered pair of different events, against the truth.
+/// A comparison of timestamp order with happens-before, over all ordered pairs of distinct events.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Census {
     ordered: u64,
     concurrent: u64,
-    /// One happened before the other, and the stamps do not say so.
+    /// Number of causally ordered pairs that the timestamps do not order.
     missed: u64,
-    /// Neither did, and the stamps say that one did.
+    /// Number of concurrent pairs that the timestamps order.
     invented: u64,
 }
 
@@ -142,7 +146,7 @@ fn census<T: Timestamp>(history: &[StampedEvent<T>]) -> Census {
     let mut census = Census::default();
     for (place, event) in history.iter().enumerate() {
         for (earlier, old) in history[..place].iter().enumerate() {
-            let (forth, back) = (old.at.claim(&event.at), event.at.claim(&old.at));
+            let (forth, back) = (old.at.causal_cmp(&event.at), event.at.causal_cmp(&old.at));
             assert_eq!(forth, back.map(std::cmp::Ordering::reverse), "of both ways");
             if event.past.contains(&earlier) {
                 census.ordered += 1;
@@ -158,16 +162,16 @@ fn census<T: Timestamp>(history: &[StampedEvent<T>]) -> Census {
 
 fn casts(nodes: u32, kind: ClockKind) -> Census {
     let mut sim = Sim::new(setup(nodes), |_| {
-        Stamping::<_, u32, BestEffort>::new(AnyClock::new(kind))
+        Timestamping::<_, u32, BestEffort>::new(AnyClock::new(kind))
             .over(Basic::<_, Perfect>::new())
-            .over(Assumed::new())
+            .over(AssumedLink::new())
     });
     for (at, node, what) in asked(nodes, 5) {
-        sim.request(at, node, Cast(what));
+        sim.request(at, node, Broadcast(what));
     }
     let listener = Listener::new();
     let heard = Rc::clone(&listener.0);
-    sim.watch(Box::new(listener), Span::ZERO);
+    sim.watch(Box::new(listener), SimDuration::ZERO);
     sim.run();
     let said: Vec<_> = heard
         .take()
@@ -185,10 +189,10 @@ fn casts(nodes: u32, kind: ClockKind) -> Census {
     census(&history(&said))
 }
 
-/// Mattern 1989, theorem 10: one event happened before another if and only if its vector is smaller. Lamport 1978: if, but
-/// not only if, its number is.
+/// Mattern 1989, Theorem 10: an event happened before another if and only if its vector timestamp is smaller. Lamport
+/// 1978: happens-before implies a smaller Lamport timestamp, but the converse does not hold.
 #[test]
-fn published_vectors_characterize_causality_and_numbers_do_not() {
+fn published_vector_clocks_characterize_causality_and_lamport_clocks_do_not() {
     for nodes in [2, 3, 4, 5, 7, 10] {
         let vector = casts(nodes, ClockKind::Vector);
         let exceptions = vector.missed + vector.invented;
@@ -223,14 +227,14 @@ fn published_vectors_characterize_causality_and_numbers_do_not() {
     }
 }
 
-/// A tick of the physical clocks that the published bounds speak of.
-const TICK: Span = Span::from_millis(1);
+/// The physical clock tick in which the published bounds are expressed.
+const TICK: SimDuration = SimDuration::from_millis(1);
 
-/// Sends to others and receives from them with a hybrid clock, one event at a time and at least a tick between two, as the
-/// bound on the counter assumes. It says what its physical clock showed, in ticks.
+/// A node that sends and receives with a hybrid logical clock. Its events are at least one tick apart, as the bound on
+/// the counter assumes. It reports its physical clock in ticks.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Gossip {
-    clock: Hybrid,
+    clock: HybridClock,
     inbox: VecDeque<(NodeId, HybridTime)>,
 }
 
@@ -246,7 +250,7 @@ impl Protocol for Gossip {
             Event::Request(_) => (),
             Event::Indication(Arrival { from, msg }) => self.inbox.push_back((from, msg)),
             Event::Timer(tag) => {
-                fx.arm(tag, Span::from_micros(1_100));
+                fx.arm(tag, SimDuration::from_micros(1_100));
                 self.on_tick(fx);
             }
         }
@@ -259,48 +263,58 @@ impl Gossip {
         let tick_ns = i64::try_from(TICK.as_nanos()).expect("short");
         let pt = fx.now().as_nanos().div_euclid(tick_ns);
         let wall = || LocalTime::from_nanos(pt);
-        if let Some((origin, cast)) = self.inbox.pop_front() {
-            let at = self.clock.receive(me, &cast, wall);
+        if let Some((origin, sent_at)) = self.inbox.pop_front() {
+            let timestamp = self.clock.receive(me, &sent_at, wall);
             let message = Deliver {
                 origin,
                 payload: pt,
             };
-            fx.indicate(Said::Delivered { message, at, cast });
+            fx.indicate(Indication::Delivered {
+                message,
+                timestamp,
+                sent_at,
+            });
         } else {
-            let at = self.clock.tick(me, wall);
-            fx.indicate(Said::Cast(Timed { at, payload: pt }));
+            let timestamp = self.clock.tick(me, wall);
+            fx.indicate(Indication::Cast(Timed {
+                at: timestamp,
+                payload: pt,
+            }));
             let to = (me.0 + 1 + fx.pick("peer", nodes - 1)) % nodes;
-            fx.send(NodeId(to), at);
+            fx.send(NodeId(to), timestamp);
         }
     }
 }
 
-/// What each process of a group with skewed, drifting clocks said within a second.
-fn gossip(nodes: u32, skew: Span, ppm: i64) -> Vec<(NodeId, Said<i64, HybridTime>)> {
+/// Runs a group with skewed, drifting clocks for one second and returns the indications.
+fn gossip(nodes: u32, skew: SimDuration, ppm: i64) -> Vec<(NodeId, Indication<i64, HybridTime>)> {
     let mut setup = setup(nodes);
-    setup.counted = 2 * nodes;
-    setup.limits.at = Span::from_secs(1);
+    setup.counted_faults = 2 * nodes;
+    setup.limits.max_time = SimDuration::from_secs(1);
     let mut random = ChaCha8Rng::seed_from_u64(u64::from(nodes));
     let within = i64::try_from(skew.as_nanos()).expect("short");
     for node in (0..nodes).map(NodeId) {
         let by = random.random_range(-within..=within);
         let ppm = if node.0 % 2 == 0 { ppm } else { -ppm };
-        for action in [Action::Skew { node, by }, Action::Drift { node, ppm }] {
+        for action in [
+            Action::ClockSkew { node, by },
+            Action::ClockDrift { node, ppm },
+        ] {
             setup.faults.push(Fault {
                 number: u32::try_from(setup.faults.len()).expect("few"),
                 trigger: Trigger::Start,
                 action,
-                lasting: Lasting::Forever,
+                duration: FaultDuration::Forever,
             });
         }
     }
     let mut sim = Sim::new(setup, |_| Gossip {
-        clock: Hybrid::new(),
+        clock: HybridClock::new(),
         inbox: VecDeque::new(),
     });
     let listener = Listener::new();
     let heard = Rc::clone(&listener.0);
-    sim.watch(Box::new(listener), Span::ZERO);
+    sim.watch(Box::new(listener), SimDuration::ZERO);
     sim.run();
     let said = heard.take().into_iter().map(|(node, heard)| match heard {
         Heard::Indicated(said) => (node, said),
@@ -309,12 +323,12 @@ fn gossip(nodes: u32, skew: Span, ppm: i64) -> Vec<(NodeId, Said<i64, HybridTime
     said.collect()
 }
 
-/// Kulkarni et al. 2014, theorems 1 to 4: what happened before has the smaller stamp; the reading in a stamp is never
-/// behind the physical clock, and ahead of it by no more than clocks differ (eps); the counter stays below n(eps+1).
+/// Kulkarni et al. 2014, Theorems 1 to 4: happens-before implies a smaller timestamp. The physical component is never
+/// behind the physical clock and is ahead by at most the clock skew (eps). The counter stays below n(eps+1).
 #[test]
 fn published_hybrid_clocks_stay_close_to_physical_ones() {
-    let (skew, ppm) = (Span::from_millis(20), 1_000);
-    // Twice the skew and twice the drift of a second, in ticks; one more, for readings are cut to whole ticks.
+    let (skew, ppm) = (SimDuration::from_millis(20), 1_000);
+    // Twice the skew plus twice the drift over one second, in ticks, plus one because readings are truncated to ticks.
     let eps = 2 * 20 + 2 + 1;
     for nodes in [2, 3, 5, 8] {
         let said = gossip(nodes, skew, ppm);
@@ -329,18 +343,18 @@ fn published_hybrid_clocks_stay_close_to_physical_ones() {
         assert_eq!(census.missed, 0, "n={nodes}: {census:?}");
         assert!(census.ordered > 0);
 
-        let ahead = |(_, said): &(NodeId, Said<i64, HybridTime>)| {
+        let ahead = |(_, said): &(NodeId, Indication<i64, HybridTime>)| {
             let pt = match said {
-                Said::Cast(timed) => timed.payload,
-                Said::Delivered { message, .. } => message.payload,
+                Indication::Cast(timed) => timed.payload,
+                Indication::Delivered { message, .. } => message.payload,
             };
-            said.at().time_ns - pt
+            said.timestamp().time_ns - pt
         };
         let least = said.iter().map(ahead).min().expect("events");
         let most = said.iter().map(ahead).max().expect("events");
         let count = said
             .iter()
-            .map(|(_, said)| said.at().count)
+            .map(|(_, said)| said.timestamp().count)
             .max()
             .expect("events");
         let bound = i64::from(nodes) * (eps + 1);
@@ -366,27 +380,27 @@ fn published_hybrid_clocks_stay_close_to_physical_ones() {
 
 type Content = BTreeSet<u32>;
 
-/// What replicas with version vectors show, against the writes that each write had in sight.
+/// A comparison of the values in replicas that use version vectors with the causal history of each write.
 struct Writes {
-    /// All that came before each write.
+    /// The causal history of each write.
     past: BTreeMap<u32, Content>,
     shown: BTreeMap<NodeId, Content>,
-    /// The most values that were kept side by side.
+    /// Maximum number of siblings.
     siblings: usize,
-    /// Two values side by side of which one was written with the other in sight.
+    /// Number of sibling pairs in which one value causally precedes the other.
     kept_though_older: u64,
 }
 
 fn writes(nodes: u32) -> Writes {
     let mut sim = Sim::new(setup(nodes), |_| {
-        LastWriterWins::<u32, Perfect>::new(RegisterStamping::Versions).over(Assumed::new())
+        LastWriterWins::<u32, Perfect>::new(RegisterStamping::Versions).over(AssumedLink::new())
     });
     for (at, node, what) in asked(nodes, 8) {
-        sim.request(at, node, Operation::Write(what));
+        sim.request(at, node, RegisterOperation::Write(what));
     }
     let listener = Listener::<Register<u32>>::new();
     let heard = Rc::clone(&listener.0);
-    sim.watch(Box::new(listener), Span::ZERO);
+    sim.watch(Box::new(listener), SimDuration::ZERO);
     sim.run();
     let mut writes = Writes {
         past: BTreeMap::new(),
@@ -396,7 +410,7 @@ fn writes(nodes: u32) -> Writes {
     };
     for (node, heard) in heard.take() {
         match heard {
-            Heard::Requested(Operation::Write(value)) => {
+            Heard::Requested(RegisterOperation::Write(value)) => {
                 let seen = writes.shown.entry(node).or_default().clone();
                 let older = seen.iter().flat_map(|value| writes.past[value].clone());
                 let past: Content = older.chain(seen.iter().copied()).collect();
@@ -418,10 +432,10 @@ fn writes(nodes: u32) -> Writes {
     writes
 }
 
-/// Parker et al. 1983: a version is dropped if, and only if, another was written with it in sight. So what is held in the
-/// end is every write that nobody had seen when writing, and that everywhere.
+/// Parker et al. 1983: a version is discarded if and only if a causally later version exists. Every replica therefore
+/// ends up with exactly the writes that no other write supersedes.
 #[test]
-fn published_version_vectors_drop_what_is_causally_older_and_nothing_else() {
+fn published_version_vectors_discard_only_superseded_versions() {
     for nodes in [2, 3, 5, 8] {
         let writes = writes(nodes);
         let dominated: Content = writes.past.values().flatten().copied().collect();

@@ -1,97 +1,103 @@
-//! Published numbers of mutual exclusion: what an entry costs by quorums (Maekawa 1985).
+//! Published results for mutual exclusion: messages per critical section entry with quorums (Maekawa 1985).
 
 use protocols::exclusion::property::{ASKABLE, checker};
-use protocols::exclusion::{Demand, Exclusion, Maekawa, Notice, Stay};
-use protocols::link::Assumed;
+use protocols::exclusion::{AutoExit, Exclusion, ExclusionIndication, ExclusionRequest, Maekawa};
+use protocols::link::AssumedLink;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::{
-    End, Fact, Finding, Kind, Measure, Moment, Property, Quantity, Violation,
+    CheckResult, MeasuredValue, Measurement, Moment, Observation, Property, PropertyKind, RunEnd,
+    Violation,
 };
 use sim_core::kernel::random::Delay;
-use sim_core::sim::{Job, Outcome, Repeat, Setup, Sim};
+use sim_core::sim::{Job, Repeat, Setup, Sim, SimOutcome};
 
 use super::show;
 
-const fn ms(ms: u64) -> Span {
-    Span::from_millis(ms)
+const fn ms(ms: u64) -> SimDuration {
+    SimDuration::from_millis(ms)
 }
 
-/// How often processes entered.
+/// A counter of critical section entries.
 #[derive(Clone, Debug, Default, Hash)]
 struct Entries(u64);
 
 impl Property<Exclusion> for Entries {
-    fn see(&mut self, _: Moment, fact: &Fact<'_, Exclusion>) -> Result<(), Violation> {
-        self.0 += u64::from(matches!(fact, Fact::Indicated(_, Notice::Entered)));
+    fn observe(&mut self, _: Moment, fact: &Observation<'_, Exclusion>) -> Result<(), Violation> {
+        self.0 += u64::from(matches!(
+            fact,
+            Observation::Indicated(_, ExclusionIndication::Entered)
+        ));
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        let (name, quantity) = ("entries", Quantity::Count(self.0));
-        Finding::Measured(vec![Measure { name, quantity }])
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        let (name, value) = ("entries", MeasuredValue::Count(self.0));
+        CheckResult::Measured(vec![Measurement { name, value }])
     }
 }
 
-/// Runs a cluster whose `members` want to enter whenever they are outside, until `until`. ME1 and ME2 hold. Gives the entries, too.
+/// Runs a cluster until `until`, with `members` continually requesting the critical section. Asserts ME1 and ME2, and
+/// also returns the entry count.
 fn entered<P: Node<Offers = Exclusion>>(
     setup: Setup,
     members: Vec<NodeId>,
-    (every, until): (Span, Span),
+    (every, until): (SimDuration, SimDuration),
     program: impl Fn() -> P,
-) -> (u64, Outcome) {
+) -> (u64, SimOutcome) {
     let case = format!("n={}, seed {}", setup.nodes, setup.seed);
     let mut sim = Sim::new(setup, |_| program());
-    sim.job(Job {
+    sim.add_job(Job {
         at: ms(1),
-        repeat: Some(Repeat::period(every, until)),
+        repeat: Some(Repeat::periodic(every, until)),
         nodes: members,
-        request: Demand::Enter,
-        again: |request, _| *request,
+        request: ExclusionRequest::Enter,
+        nth_request: |request, _| *request,
     });
     let promised = ASKABLE.iter().filter(|about| about.name != "request_order");
     for about in promised {
         let within = match about.kind {
-            Kind::Safety => Span::ZERO,
-            Kind::Liveness => ms(10_000),
+            PropertyKind::Safety => SimDuration::ZERO,
+            PropertyKind::Liveness => ms(10_000),
         };
         sim.watch(checker(about.name).expect("it can be asked"), within);
     }
-    sim.watch(Box::new(Entries::default()), Span::ZERO);
+    sim.watch(Box::new(Entries::default()), SimDuration::ZERO);
     let outcome = sim.run();
     let [first, second, entries] = &outcome.verdicts[..] else {
         panic!("three are watched");
     };
     for verdict in [first, second] {
         assert!(
-            matches!(verdict.finding, Finding::Held(_)),
+            matches!(verdict.result, CheckResult::Held(_)),
             "{case}: {verdict:?}"
         );
     }
-    let Finding::Measured(measures) = &entries.finding else {
+    let CheckResult::Measured(measures) = &entries.result else {
         panic!("{entries:?}");
     };
-    let Quantity::Count(entries) = measures[0].quantity else {
+    let MeasuredValue::Count(entries) = measures[0].value else {
         panic!("{measures:?}");
     };
     (entries, outcome)
 }
 
 fn maekawa() -> impl Node<Offers = Exclusion> {
-    Stay::new(ms(1))
+    AutoExit::new(ms(1))
         .over(Maekawa::new(None))
-        .over(Assumed::<_, Fifo>::new())
+        .over(AssumedLink::<_, Fifo>::new())
 }
 
-/// Quorums of K processes cost 3(K−1) messages an entry if nobody else wants to enter, and never more than 5(K−1) if everybody always does
-/// (Maekawa 1985, 5). Nobody waits for ever, and nobody is inside beside another.
+/// With quorums of K processes, an entry costs 3(K−1) messages without contention and at most 5(K−1) under full
+/// contention (Maekawa 1985, §5). No process starves, and mutual exclusion holds.
 fn quorums(runs: u64) {
     for (nodes, quorum) in [(9_u32, 5_u64), (16, 7), (25, 9)] {
         let (least, most) = (3 * (quorum - 1), 5 * (quorum - 1));
         let setup = |seed| {
             let mut setup = Setup::new(nodes, seed);
             let (min, max) = (ms(1), ms(10));
-            setup.network.law.latency = Delay::Uniform { min, max }.sampler().expect("a law");
-            setup.network.law.fifo = true;
+            setup.network.default_channel.latency =
+                Delay::Uniform { min, max }.sampler().expect("a law");
+            setup.network.default_channel.fifo = true;
             setup
         };
         let (mut messages, mut entries) = (0, 0);

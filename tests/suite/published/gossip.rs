@@ -1,35 +1,35 @@
-//! Published numbers of epidemics, found again by running.
+//! Reproduces published results for epidemic protocols.
 
 use std::ops::Range;
 use std::thread;
 
 use protocols::gossip::{
-    AntiEntropy, AntiEntropySettings, Contact, Data, Decisions, Exchange, Fanout, Interest,
-    Judging, Push, Rounds, RumorMongering, RumorSettings,
+    AntiEntropy, AntiEntropySettings, ContactMode, Data, ExchangeMode, Fanout, FeedbackMode,
+    LossOfInterest, Push, RoundModel, Rounds, RumorMongering, RumorSettings,
 };
-use protocols::link::Assumed;
-use protocols::multicast::property::{Latency, Spread};
-use protocols::multicast::{Cast, Multicast, Probabilistic};
+use protocols::link::AssumedLink;
+use protocols::multicast::property::{Dissemination, Latency};
+use protocols::multicast::{Broadcast, Multicast, Probabilistic};
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::{Finding, Quantity};
+use sim_core::kernel::property::{CheckResult, MeasuredValue};
 use sim_core::kernel::random::Delay;
-use sim_core::sim::{Loss, Outcome, Setup, Sim};
+use sim_core::sim::{Loss, Setup, Sim, SimOutcome};
 
 use super::{compare, mean, seed_sets};
 
-const PERIOD: Span = Span::from_secs(1);
+const PERIOD: SimDuration = SimDuration::from_secs(1);
 
-/// How much a test may take.
+/// The time budget of a test.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Suite {
-    /// A share of the runs, with the tolerance that goes with them.
+    /// A fraction of the runs, with a correspondingly wider tolerance.
     Quick,
-    /// All of them.
+    /// All runs.
     Release,
 }
 
 impl Suite {
-    /// So many runs of those that are published.
+    /// Returns the number of runs to execute, given the published number.
     const fn of(self, runs: u64) -> u64 {
         match self {
             Suite::Quick if runs > 20 => runs.div_ceil(50) + 14,
@@ -39,7 +39,7 @@ impl Suite {
     }
 }
 
-/// The runs of these seeds, side by side on all processors.
+/// Runs the given seeds in parallel on all CPUs.
 fn runs<T: Send>(seeds: &Range<u64>, run: impl Fn(u64) -> T + Sync) -> Vec<T> {
     let workers = thread::available_parallelism().map_or(1, |count| count.get() as u64);
     let mine = |first: u64| {
@@ -61,7 +61,8 @@ fn runs<T: Send>(seeds: &Range<u64>, run: impl Fn(u64) -> T + Sync) -> Vec<T> {
     })
 }
 
-/// The mean is the published one. All runs: within the tolerance; fewer: and three standard errors.
+/// Asserts that the mean is within the tolerance of the published value. The quick suite allows three additional
+/// standard errors.
 fn accept(suite: Suite, what: &str, published: f64, values: &[f64], tolerance: f64) {
     let (mean, error) = mean(values);
     let more = if suite == Suite::Release {
@@ -72,7 +73,7 @@ fn accept(suite: Suite, what: &str, published: f64, values: &[f64], tolerance: f
     compare(what, published, mean, tolerance + more);
 }
 
-/// What came of one epidemic.
+/// The result of one epidemic.
 #[derive(Clone, Copy, Debug)]
 struct Epidemic {
     residue: f64,
@@ -84,63 +85,81 @@ struct Epidemic {
     clippy::cast_precision_loss,
     reason = "counts of a simulation, below 2^53"
 )]
-fn epidemic(outcome: &Outcome, nodes: u32) -> Epidemic {
-    let Finding::Measured(measures) = &outcome.verdicts[0].finding else {
+fn epidemic(outcome: &SimOutcome, nodes: u32) -> Epidemic {
+    let CheckResult::Measured(measures) = &outcome.verdicts[0].result else {
         panic!("it measures")
     };
     let of = |name| {
         let measure = measures.iter().find(|measure| measure.name == name);
-        match measure.map(|measure| &measure.quantity) {
-            Some(Quantity::Count(count)) => *count as f64,
-            Some(Quantity::Ratio { part, whole } | Quantity::Due { part, whole, .. }) => {
-                *part as f64 / *whole as f64
-            }
-            Some(Quantity::Times(_) | Quantity::Pairs(_)) | None => 0.0,
+        match measure.map(|measure| &measure.value) {
+            Some(MeasuredValue::Count(count)) => *count as f64,
+            Some(
+                MeasuredValue::Ratio {
+                    numerator,
+                    denominator,
+                }
+                | MeasuredValue::RatioOverCorrect {
+                    numerator,
+                    denominator,
+                    ..
+                },
+            ) => *numerator as f64 / *denominator as f64,
+            Some(MeasuredValue::Durations(_) | MeasuredValue::CountPerPair(_)) | None => 0.0,
         }
     };
     Epidemic {
         residue: of("residue"),
-        traffic: outcome.counters.kinds.of("Data").net as f64 / f64::from(nodes),
+        traffic: outcome.counters.kinds.get("Data").net as f64 / f64::from(nodes),
         rounds: of("rounds"),
     }
 }
 
-/// One cast by somebody, on a network that takes so long, for at most so many rounds.
-fn spread<P>(seed: u64, nodes: u32, delay: Span, rounds: u64, node: impl Fn(NodeId) -> P) -> Outcome
+/// Runs one broadcast with the given network delay and round limit.
+fn spread<P>(
+    seed: u64,
+    nodes: u32,
+    delay: SimDuration,
+    rounds: u64,
+    node: impl Fn(NodeId) -> P,
+) -> SimOutcome
 where
     P: Node<Offers = Multicast<u8, Probabilistic>>,
 {
     let mut sim = Sim::new(cluster(seed, nodes, delay, rounds), node);
-    sim.request(Span::ZERO, caster(seed, nodes), Cast(7));
-    sim.watch(Box::new(Spread::new(nodes, Some(PERIOD))), Span::MAX);
+    sim.request(SimDuration::ZERO, caster(seed, nodes), Broadcast(7));
+    sim.watch(
+        Box::new(Dissemination::new(nodes, Some(PERIOD))),
+        SimDuration::MAX,
+    );
     sim.run()
 }
 
-/// A network that takes so long, for at most so many rounds.
-fn cluster(seed: u64, nodes: u32, delay: Span, rounds: u64) -> Setup {
+/// Returns a cluster with the given network delay and round limit.
+fn cluster(seed: u64, nodes: u32, delay: SimDuration, rounds: u64) -> Setup {
     let mut setup = Setup::new(nodes, seed);
-    setup.network.law.latency = Delay::Fixed(delay).sampler().expect("a law");
-    setup.limits.at = PERIOD
+    setup.network.default_channel.latency = Delay::Fixed(delay).sampler().expect("a law");
+    setup.limits.max_time = PERIOD
         .saturating_mul(rounds)
-        .saturating_add(Span::from_millis(900));
+        .saturating_add(SimDuration::from_millis(900));
     setup
 }
 
-/// Somebody, another one with the next seed.
+/// Returns the sender, which varies with the seed.
 fn caster(seed: u64, nodes: u32) -> NodeId {
     NodeId(u32::try_from(seed % u64::from(nodes)).expect("below the number of nodes"))
 }
 
 const SITES: u32 = 1_000;
 
-fn monger(seed: u64, settings: RumorSettings, decisions: Decisions, rounds: u64) -> Epidemic {
-    // Contacts at random moments of a round follow each other within microseconds: so quick are messages then.
+fn monger(seed: u64, settings: RumorSettings, decisions: RoundModel, rounds: u64) -> Epidemic {
+    // Contacts at random times within a round are microseconds apart, so messages must be equally fast.
     let delay = match decisions {
-        Decisions::Snapshot => Span::from_millis(1),
-        Decisions::Immediate | Decisions::Asynchronous => Span::from_nanos(1),
+        RoundModel::Snapshot => SimDuration::from_millis(1),
+        RoundModel::Immediate | RoundModel::Asynchronous => SimDuration::from_nanos(1),
     };
-    let node =
-        |_| RumorMongering::new(settings, Rounds::every(PERIOD, decisions)).over(Assumed::new());
+    let node = |_| {
+        RumorMongering::new(settings, Rounds::every(PERIOD, decisions)).over(AssumedLink::new())
+    };
     epidemic(&spread(seed, SITES, delay, rounds, node), SITES)
 }
 
@@ -149,16 +168,16 @@ fn column(epidemics: &[Epidemic], of: impl Fn(&Epidemic) -> f64) -> Vec<f64> {
 }
 
 const PUSH: RumorSettings = RumorSettings {
-    contact: Contact::Push,
-    judging: Judging::Feedback,
-    interest: Interest::Reset,
+    contact: ContactMode::Push,
+    feedback: FeedbackMode::Feedback,
+    loss_of_interest: LossOfInterest::Reset,
     k: 1,
 };
 
-/// Reads a figure off an epidemic.
+/// A function that extracts a metric from an epidemic.
 type Read = fn(&Epidemic) -> f64;
 
-/// A row of a table: k, then residue, traffic and time of the last delivery with their tolerances.
+/// A table row: k, followed by residue, traffic and time of the last delivery, each with its tolerance.
 type Row = (u32, [(f64, f64); 3]);
 
 fn table(suite: Suite, title: &str, table: &[Row], settings: RumorSettings) {
@@ -166,7 +185,7 @@ fn table(suite: Suite, title: &str, table: &[Row], settings: RumorSettings) {
         for seeds in seed_sets(suite.of(1_000)) {
             let settings = RumorSettings { k, ..settings };
             let all = runs(&seeds, |seed| {
-                monger(seed, settings, Decisions::Snapshot, 1_000)
+                monger(seed, settings, RoundModel::Snapshot, 1_000)
             });
             let columns: [(&str, Read); 3] = [
                 ("residue", |one| one.residue),
@@ -181,8 +200,8 @@ fn table(suite: Suite, title: &str, table: &[Row], settings: RumorSettings) {
     }
 }
 
-/// Demers et al. 1987, table 1: push, feedback, counter. The counter begins anew after a useful contact and decisions rest
-/// on the state when the round began: only so does the table come out.
+/// Demers et al. 1987, Table 1: push, feedback, counter. The results match only if the counter resets after a useful
+/// contact and decisions use the state at the start of the round.
 fn push_with_feedback_and_counter(suite: Suite) {
     let rows = [
         (1, [(0.18, 0.01), (1.7, 0.05), (16.8, 0.3)]),
@@ -200,26 +219,26 @@ fn push_blind_with_coin(suite: Suite) {
         (3, [(0.060, 0.004), (2.8, 0.05), (32.0, 1.0)]),
     ];
     let settings = RumorSettings {
-        judging: Judging::Blind,
-        interest: Interest::Coin,
+        feedback: FeedbackMode::Blind,
+        loss_of_interest: LossOfInterest::Coin,
         ..PUSH
     };
     table(suite, "push, blind, coin", &rows, settings);
 }
 
-/// Demers et al. 1987, table 3, as far as its rules are known: to pull leaves far fewer out than to push, and the fewer the
-/// longer a rumour is hot.
+/// Demers et al. 1987, Table 3, to the extent that its rules are documented. Pull leaves a far smaller residue than
+/// push, and the residue shrinks the longer a rumor stays hot.
 fn pulling_leaves_fewer_out(suite: Suite) {
     for seeds in seed_sets(suite.of(1_000)) {
         let residue = |contact, k| {
             let settings = RumorSettings { contact, k, ..PUSH };
             let all = runs(&seeds, |seed| {
-                monger(seed, settings, Decisions::Snapshot, 60)
+                monger(seed, settings, RoundModel::Snapshot, 60)
             });
             mean(&column(&all, |one| one.residue)).0
         };
         let pulled = [1, 2, 3].map(|k| {
-            let (pushed, pulled) = (residue(Contact::Push, k), residue(Contact::Pull, k));
+            let (pushed, pulled) = (residue(ContactMode::Push, k), residue(ContactMode::Pull, k));
             compare(
                 &format!("pull, feedback, counter, k={k}: residue"),
                 0.0,
@@ -235,28 +254,31 @@ fn pulling_leaves_fewer_out(suite: Suite) {
     }
 }
 
-/// Demers et al. 1987: s = e^(-(k+1)(1-s)), m = (k+1)(1-s), from the differential equations of the rumour. They hold for
-/// decisions at the moment of contact, and a coin or a counter that goes on.
+/// Demers et al. 1987: s = e^(-(k+1)(1-s)) and m = (k+1)(1-s), from the differential equations of rumor spreading. They
+/// hold for decisions made at contact time, with a coin or a counter that does not reset.
 fn residue_formula(suite: Suite) {
     let rows = [
         (1, 0.20319, 0.001, 1.594),
         (2, 0.05952, 0.0002, 2.821),
         (3, 0.01983, 0.0001, 3.921),
     ];
-    for (interest, k, residue, digit, traffic) in [Interest::Coin, Interest::Accumulate]
-        .into_iter()
-        .flat_map(|interest| rows.map(|(k, s, digit, m)| (interest, k, s, digit, m)))
+    for (loss_of_interest, k, residue, digit, traffic) in
+        [LossOfInterest::Coin, LossOfInterest::Accumulate]
+            .into_iter()
+            .flat_map(|loss_of_interest| {
+                rows.map(|(k, s, digit, m)| (loss_of_interest, k, s, digit, m))
+            })
     {
         for seeds in seed_sets(suite.of(500)) {
             let settings = RumorSettings {
-                interest,
+                loss_of_interest,
                 k,
                 ..PUSH
             };
             let all = runs(&seeds, |seed| {
-                monger(seed, settings, Decisions::Immediate, 1_000)
+                monger(seed, settings, RoundModel::Immediate, 1_000)
             });
-            let what = format!("formula, {interest:?}, k={k}: ");
+            let what = format!("formula, {loss_of_interest:?}, k={k}: ");
             for (name, value, digit, values) in [
                 ("residue", residue, digit, column(&all, |one| one.residue)),
                 ("traffic", traffic, 0.001, column(&all, |one| one.traffic)),
@@ -268,19 +290,19 @@ fn residue_formula(suite: Suite) {
     }
 }
 
-/// Whole states, compared until everybody knows: rounds that takes, and copies a node until then.
-fn until_all_know(seed: u64, nodes: u32, contact: Contact, rounds: u64) -> (f64, f64) {
+/// Runs anti-entropy until all nodes are informed. Returns the number of rounds and the copies sent per node.
+fn until_all_know(seed: u64, nodes: u32, contact: ContactMode, rounds: u64) -> (f64, f64) {
     let settings = AntiEntropySettings {
         contact,
-        exchange: Exchange::State,
-        patience: None,
+        exchange: ExchangeMode::State,
+        max_idle_rounds: None,
     };
     let all = |rounds| {
         let node = |_| {
-            let rounds = Rounds::every(PERIOD, Decisions::Snapshot);
-            AntiEntropy::new(settings, rounds).over(Assumed::new())
+            let rounds = Rounds::every(PERIOD, RoundModel::Snapshot);
+            AntiEntropy::new(settings, rounds).over(AssumedLink::new())
         };
-        let outcome = spread(seed, nodes, Span::from_millis(1), rounds, node);
+        let outcome = spread(seed, nodes, SimDuration::from_millis(1), rounds, node);
         epidemic(&outcome, nodes)
     };
     let found = all(rounds);
@@ -288,7 +310,7 @@ fn until_all_know(seed: u64, nodes: u32, contact: Contact, rounds: u64) -> (f64,
         found.residue == 0.0,
         "{contact:?}, {nodes} nodes: {rounds} rounds are enough"
     );
-    // Nobody can see that all know, so the run is cut off where it was so.
+    // No node can detect that all nodes are informed, so the run is truncated at that point.
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
@@ -311,7 +333,7 @@ fn rounds_until_all_know(suite: Suite) {
             let n = f64::from(nodes);
             let (log2, ln) = (n.log2(), n.ln());
             let formulas = [log2 + ln, log2 + ln.log2(), n.ln() / 3f64.ln() + ln.log2()];
-            let contacts = [Contact::Push, Contact::Pull, Contact::PushPull];
+            let contacts = [ContactMode::Push, ContactMode::Pull, ContactMode::PushPull];
             let mut means = [0.0; 3];
             for (place, contact) in contacts.into_iter().enumerate() {
                 let found = runs(&seeds, |seed| until_all_know(seed, nodes, contact, 60));
@@ -320,7 +342,7 @@ fn rounds_until_all_know(suite: Suite) {
                 means[place] = measured;
                 offsets[place].push(measured - formulas[place]);
                 copies[place].push(mean(&sent).0);
-                if contact == Contact::Push {
+                if contact == ContactMode::Push {
                     let (low, high) = (log2.floor() + ln - 1.116, log2.ceil() + ln + 2.765);
                     let what = format!("{contact:?}, {nodes} nodes: rounds");
                     let more = if suite == Suite::Release {
@@ -351,7 +373,7 @@ fn rounds_until_all_know(suite: Suite) {
                 .fold((f64::MAX, f64::MIN), |(low, high), offset| {
                     (low.min(*offset), high.max(*offset))
                 });
-            // The means of few runs are less sure than that.
+            // Means over few runs have a larger error.
             let width = if suite == Suite::Release {
                 width
             } else {
@@ -364,24 +386,24 @@ fn rounds_until_all_know(suite: Suite) {
                 width,
             );
         }
-        // Copies a node: about log n for push, log log n for push-pull.
+        // Copies per node: about log n for push, and log log n for push-pull.
         let growth = |copies: &[f64]| copies[copies.len() - 1] - copies[0];
         let [push, _, both] = copies.each_ref().map(|copies| growth(copies));
         compare("push-pull: growth of copies a node", 0.0, both, push / 2.0);
     }
 }
 
-/// The time until all know without common rounds, in periods: with k who know it takes (n-1)/(k(n-k)) of one on average
-/// until somebody pushes to one who does not, which makes 2(n-1)/n H(n-1) in all; half of that if they pull as well.
+/// Checks the time to inform all nodes without synchronous rounds, in periods. With k informed nodes, the next push to
+/// an uninformed node takes (n-1)/(k(n-k)) periods on average. The total is 2(n-1)/n H(n-1), or half of that for
+/// push-pull.
 fn time_until_all_know(suite: Suite) {
     let sizes: &[u32] = match suite {
         Suite::Quick => &[64, 256, 1_000],
         Suite::Release => &[64, 256, 1_000, 4_096],
     };
-    for (&nodes, (contact, share)) in sizes
-        .iter()
-        .flat_map(|nodes| [(Contact::Push, 1.0), (Contact::PushPull, 0.5)].map(|row| (nodes, row)))
-    {
+    for (&nodes, (contact, share)) in sizes.iter().flat_map(|nodes| {
+        [(ContactMode::Push, 1.0), (ContactMode::PushPull, 0.5)].map(|row| (nodes, row))
+    }) {
         let harmonic = (1..nodes).map(|k| 1.0 / f64::from(k)).sum::<f64>();
         let published = share * 2.0 * f64::from(nodes - 1) / f64::from(nodes) * harmonic;
         for seeds in seed_sets(suite.of(200)) {
@@ -393,26 +415,26 @@ fn time_until_all_know(suite: Suite) {
     }
 }
 
-/// When the last one hears, in periods, if each makes contacts at times of its own.
-fn asynchronous(seed: u64, nodes: u32, contact: Contact) -> f64 {
+/// Returns the time of the last delivery, in periods, when nodes make contacts at independent times.
+fn asynchronous(seed: u64, nodes: u32, contact: ContactMode) -> f64 {
     let settings = AntiEntropySettings {
         contact,
-        exchange: Exchange::State,
-        patience: None,
+        exchange: ExchangeMode::State,
+        max_idle_rounds: None,
     };
-    // Messages take no time against the pauses between contacts.
-    let setup = cluster(seed, nodes, Span::from_nanos(1), 40);
+    // The latency is negligible compared with the time between contacts.
+    let setup = cluster(seed, nodes, SimDuration::from_nanos(1), 40);
     let mut sim = Sim::new(setup, |_| {
-        let rounds = Rounds::every(PERIOD, Decisions::Asynchronous);
-        AntiEntropy::new(settings, rounds).over(Assumed::new())
+        let rounds = Rounds::every(PERIOD, RoundModel::Asynchronous);
+        AntiEntropy::new(settings, rounds).over(AssumedLink::new())
     });
-    sim.request(Span::ZERO, caster(seed, nodes), Cast(7_u8));
-    sim.watch(Box::new(Latency::new(nodes)), Span::MAX);
+    sim.request(SimDuration::ZERO, caster(seed, nodes), Broadcast(7_u8));
+    sim.watch(Box::new(Latency::new(nodes)), SimDuration::MAX);
     let outcome = sim.run();
-    let Finding::Measured(measures) = &outcome.verdicts[0].finding else {
+    let CheckResult::Measured(measures) = &outcome.verdicts[0].result else {
         panic!("it measures")
     };
-    let Quantity::Times(times) = &measures[0].quantity else {
+    let MeasuredValue::Durations(times) = &measures[0].value else {
         panic!("it measures times")
     };
     assert_eq!(times.count(), u64::from(nodes - 1), "all know in the end");
@@ -422,7 +444,7 @@ fn asynchronous(seed: u64, nodes: u32, contact: Contact) -> f64 {
     periods
 }
 
-/// Demers et al. 1987: who is still susceptible after one more round of anti-entropy, if one in ten was before.
+/// Demers et al. 1987: the susceptible fraction after one round of anti-entropy, starting from 10%.
 fn one_round_of_anti_entropy(suite: Suite) {
     const NODES: u32 = 100_000;
     let p = 0.1_f64;
@@ -434,31 +456,31 @@ fn one_round_of_anti_entropy(suite: Suite) {
         payload: 7_u8,
     };
     let rows = [
-        (Contact::Pull, p * p),
-        (Contact::Push, p * (p - 1.0).exp()),
-        (Contact::PushPull, p * p * (p - 1.0).exp()),
+        (ContactMode::Pull, p * p),
+        (ContactMode::Push, p * (p - 1.0).exp()),
+        (ContactMode::PushPull, p * p * (p - 1.0).exp()),
     ];
     for (contact, published) in rows {
         for seeds in seed_sets(suite.of(20)) {
             let left = runs(&seeds, |seed| {
                 let settings = AntiEntropySettings {
                     contact,
-                    exchange: Exchange::State,
-                    patience: None,
+                    exchange: ExchangeMode::State,
+                    max_idle_rounds: None,
                 };
                 let node = |id: NodeId| {
-                    let rounds = Rounds::every(PERIOD, Decisions::Snapshot);
+                    let rounds = Rounds::every(PERIOD, RoundModel::Snapshot);
                     let node = AntiEntropy::new(settings, rounds);
                     let susceptible = id.0 < NODES / 10;
                     let node = if susceptible {
                         node
                     } else {
-                        node.knowing(known.clone())
+                        node.with_initial_update(known.clone())
                     };
-                    node.over(Assumed::new())
+                    node.over(AssumedLink::new())
                 };
                 let mut setup = Setup::new(NODES, seed);
-                setup.limits.at = Span::from_millis(1_900);
+                setup.limits.max_time = SimDuration::from_millis(1_900);
                 let delivered = Sim::new(setup, node).run().counters.indications;
                 (f64::from(NODES / 10) - f64::from(u32::try_from(delivered).expect("few")))
                     / f64::from(NODES)
@@ -474,18 +496,19 @@ fn one_round_of_anti_entropy(suite: Suite) {
     }
 }
 
-/// How many of a thousand one push gossip reaches, and with how many messages.
+/// Returns the number of nodes out of 1,000 that one push gossip reaches, and the number of messages.
 fn reached(seed: u64, fanout: Fanout, loss: &str) -> (u32, u64) {
     let mut setup = Setup::new(SITES, seed);
-    setup.network.law.loss = Loss::Bernoulli(Probability::parse(loss).expect("a probability"));
-    let mut sim = Sim::new(setup, |_| Push::<u8>::new(fanout).over(Assumed::new()));
-    sim.request(Span::ZERO, caster(seed, SITES), Cast(7));
+    setup.network.default_channel.loss =
+        Loss::Bernoulli(Probability::parse(loss).expect("a probability"));
+    let mut sim = Sim::new(setup, |_| Push::<u8>::new(fanout).over(AssumedLink::new()));
+    sim.request(SimDuration::ZERO, caster(seed, SITES), Broadcast(7));
     let counters = sim.run().counters;
     let reached = u32::try_from(counters.indications).expect("at most a thousand");
     (reached, counters.messages)
 }
 
-/// The share of runs in which everybody is reached.
+/// Checks the fraction of runs that reach every node.
 fn atomic(suite: Suite, what: &str, published: f64, fanout: Fanout, loss: &str) {
     for seeds in seed_sets(suite.of(3_000)) {
         let all = runs(&seeds, |seed| {
@@ -497,8 +520,8 @@ fn atomic(suite: Suite, what: &str, published: f64, fanout: Fanout, loss: &str) 
     }
 }
 
-/// Kermarrec, Massoulié, Ganesh 2003: the threshold of Erdős and Rényi for a random fanout of mean ln n + c, the same for a
-/// fixed one, and for one of which the network takes a share.
+/// Kermarrec, Massoulié and Ganesh 2003: the Erdős–Rényi threshold holds for a random fanout with mean ln n + c, for a
+/// fixed fanout, and under message loss.
 fn atomicity_has_a_threshold(suite: Suite) {
     let random = [
         (-1, 0.0660),
@@ -552,7 +575,7 @@ fn atomicity_has_a_threshold(suite: Suite) {
     }
 }
 
-/// The share that is reached: pi = 1 - e^(-f pi); f messages for each of them.
+/// The fraction of nodes reached satisfies pi = 1 - e^(-f pi), at a cost of f messages per reached node.
 fn share_that_is_reached(suite: Suite) {
     for (fanout, published) in [
         (2, 0.7968),
@@ -578,7 +601,7 @@ fn share_that_is_reached(suite: Suite) {
     }
 }
 
-/// Each with fewer runs in the default suite, and with all of them in the release suite.
+/// Defines two tests per check: one with fewer runs for the default suite, and one with all runs for the release suite.
 macro_rules! published {
     ($($quick:ident, $whole:ident: $check:ident;)+) => {$(
         #[test]

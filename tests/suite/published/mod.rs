@@ -1,8 +1,10 @@
-//! Published numbers, found again by running. A row of the table that they print: what, published, measured, tolerance.
+//! Reproduces published results. The tests print table rows with the quantity, published value, measured value and
+//! tolerance.
 //!
-//! The acceptance rule: the mean over R independent runs is within the tolerance of the published value; where none is
-//! given, that is three standard errors, plus one unit of its last digit. Two sets of seeds, none of them chosen. The whole
-//! number of runs belongs to the release suite; with fewer, three standard errors come on top:
+//! Acceptance rule: the mean over R independent runs must be within the tolerance of the published value. The default
+//! tolerance is three standard errors plus one unit in the last published digit. The tests use two sets of seeds,
+//! neither hand-picked. With fewer runs, the tolerance grows by three standard errors. The release suite executes all
+//! runs:
 //!
 //! ```text
 //! cargo test --release -p stormglass-tests --test suite -- --ignored published --nocapture --test-threads=1
@@ -22,12 +24,12 @@ mod swim;
 use std::fmt::Display;
 use std::ops::Range;
 
-/// Two sets of seeds of `runs` each.
+/// Returns two sets of `runs` seeds each.
 fn seed_sets(runs: u64) -> [Range<u64>; 2] {
     [0..runs, 1_000_000..1_000_000 + runs]
 }
 
-/// Mean and standard error.
+/// Returns the mean and the standard error.
 #[expect(
     clippy::cast_precision_loss,
     reason = "a number of runs, far below 2^53"
@@ -40,7 +42,7 @@ fn mean(values: &[f64]) -> (f64, f64) {
     (mean, sd / runs.sqrt())
 }
 
-/// A row of the table, and nothing but that.
+/// Prints a table row without checking it.
 #[expect(
     clippy::print_stdout,
     reason = "whoever asks for the numbers reads them here"
@@ -49,7 +51,7 @@ fn show(what: &str, published: impl Display, measured: impl Display, tolerance: 
     println!("{what:<44} {published:>12} {measured:>12} {tolerance:>10}");
 }
 
-/// A row of the table, and the judgement.
+/// Prints a table row and asserts that the measured value is within the tolerance.
 fn compare(what: &str, published: f64, measured: f64, tolerance: f64) {
     show(
         what,

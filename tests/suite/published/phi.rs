@@ -1,33 +1,33 @@
-//! Published numbers of the φ accrual detector (Hayashibara et al. 2004): one heartbeat in 10^Φ is wrongly missed if the
-//! model is exact, and more if its parameters are estimated.
+//! Published results for the φ accrual failure detector (Hayashibara et al. 2004). One heartbeat in 10^Φ causes a false
+//! suspicion if the model is exact, and more do if its parameters are estimated.
 
-use protocols::detector::{Accrual, AccrualSettings, Model, TimeoutPolicy};
+use protocols::detector::{AccrualSettings, InterArrivalModel, PhiAccrual, TimeoutPolicy};
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::random::{Delay, Key, Purpose};
+use sim_core::kernel::random::{Delay, DrawKey, Purpose};
 
 use super::{compare, show};
 
 const SEEDS: [u64; 2] = [1, 1_000_001];
-const MEAN: Span = Span::from_millis(1_000);
-const SD: Span = Span::from_millis(100);
+const MEAN: SimDuration = SimDuration::from_millis(1_000);
+const SD: SimDuration = SimDuration::from_millis(100);
 
-/// So many gaps between heartbeats, as the model takes them to be.
-fn gaps(model: Model, seed: u64, count: u64) -> impl Iterator<Item = Span> {
+/// Samples `count` heartbeat inter-arrival times from the model.
+fn gaps(model: InterArrivalModel, seed: u64, count: u64) -> impl Iterator<Item = SimDuration> {
     let law = match model {
-        Model::Normal => Delay::Normal {
+        InterArrivalModel::Normal => Delay::Normal {
             mean: MEAN,
             sd: SD,
-            min: Span::ZERO,
+            min: SimDuration::ZERO,
             max: None,
         },
-        Model::Exponential => Delay::Exponential {
+        InterArrivalModel::Exponential => Delay::Exponential {
             mean: MEAN,
-            min: Span::ZERO,
+            min: SimDuration::ZERO,
             max: None,
         },
     };
     let sampler = law.sampler().expect("a law of delay");
-    let key = Key::new(seed, Purpose::Workload);
+    let key = DrawKey::new(seed, Purpose::Workload);
     (0..count).map(move |gap| sampler.sample(key.at(0, gap), 0))
 }
 
@@ -36,9 +36,9 @@ fn share(part: usize, whole: u64) -> f64 {
     part as f64 / whole as f64
 }
 
-/// The silence at which φ reaches Φ, to a tenth of a millisecond.
+/// Checks the time since the last heartbeat at which φ reaches Φ, to within 0.1 ms.
 #[test]
-fn published_silences_of_phi() {
+fn published_timeouts_of_phi() {
     let published = [
         (1, 1_128.2),
         (2, 1_232.6),
@@ -48,19 +48,19 @@ fn published_silences_of_phi() {
     ];
     for (phi, published) in published {
         #[expect(clippy::cast_precision_loss, reason = "nanoseconds of a second or two")]
-        let ms = Model::Normal.silence(phi, MEAN, SD).as_nanos() as f64 / 1e6;
+        let ms = InterArrivalModel::Normal.timeout(phi, MEAN, SD).as_nanos() as f64 / 1e6;
         compare(&format!("silence at phi {phi}, ms"), published, ms, 0.1);
-        let exponential = Model::Exponential.silence(phi, MEAN, SD);
-        let exact = Span::from_micros(u64::from(phi) * 2_302_585);
+        let exponential = InterArrivalModel::Exponential.timeout(phi, MEAN, SD);
+        let exact = SimDuration::from_micros(u64::from(phi) * 2_302_585);
         assert_eq!(exponential, exact, "phi {phi}");
     }
 }
 
-/// With the exact parameters, one gap in 10^Φ is longer.
+/// With exact parameters, one inter-arrival time in 10^Φ exceeds the threshold.
 fn wrong_suspicions(count: u64) {
-    for model in [Model::Normal, Model::Exponential] {
+    for model in [InterArrivalModel::Normal, InterArrivalModel::Exponential] {
         for (phi, published) in [(1, 0.1), (2, 0.01), (3, 0.001)] {
-            let silence = model.silence(phi, MEAN, SD);
+            let silence = model.timeout(phi, MEAN, SD);
             for seed in SEEDS {
                 let wrong = gaps(model, seed, count)
                     .filter(|gap| *gap > silence)
@@ -76,35 +76,35 @@ fn wrong_suspicions(count: u64) {
 }
 
 #[test]
-fn wrong_suspicions_of_phi_are_as_published() {
+fn phi_false_suspicion_rate_is_as_published() {
     wrong_suspicions(100_000);
 }
 
 #[test]
 #[ignore = "release suite: a million gaps for each threshold"]
-fn published_wrong_suspicions_of_phi() {
+fn published_false_suspicions_of_phi() {
     wrong_suspicions(1_000_000);
 }
 
-/// How often a gap is longer than what was learned from those before it.
-fn with_estimates(seed: u64, count: u64, phi: u32, window: u32) -> f64 {
-    let mut accrual = Accrual::new(AccrualSettings {
-        model: Model::Normal,
+/// Measures how often an inter-arrival time exceeds the threshold estimated from the preceding ones.
+fn with_estimates(seed: u64, count: u64, phi: u32, window_size: u32) -> f64 {
+    let mut accrual = PhiAccrual::new(AccrualSettings {
+        model: InterArrivalModel::Normal,
         phi,
-        window,
-        samples: window,
-        first: Span::MAX,
-        pause: Span::ZERO,
+        window_size,
+        min_samples: window_size,
+        initial_timeout: SimDuration::MAX,
+        acceptable_pause: SimDuration::ZERO,
     });
     let mut wrong = 0;
-    for gap in gaps(Model::Normal, seed, count) {
-        wrong += usize::from(gap > accrual.limit());
-        accrual.heard(gap);
+    for gap in gaps(InterArrivalModel::Normal, seed, count) {
+        wrong += usize::from(gap > accrual.timeout());
+        accrual.record_interval(gap);
     }
     share(wrong, count)
 }
 
-/// The shorter the window, and the higher the threshold, the more an estimate adds to the published rate.
+/// Estimation raises the false suspicion rate more with a shorter window and a higher threshold.
 fn estimates_are_worse(count: u64) {
     for seed in SEEDS {
         let mut factors = Vec::new();

@@ -1,13 +1,13 @@
-//! Published numbers of agreement without a leader: how often partial quorums read what is stale (Bailis et al. 2012), and what Ben-Or's
-//! algorithm promises whatever the coins say (Ben-Or 1983).
+//! Published results for leaderless protocols: the stale read rate of partial quorums (Bailis et al. 2012), and the
+//! guarantees of Ben-Or's algorithm for all coin flips (Ben-Or 1983).
 
 use protocols::consensus::property::checker as of_consensus;
 use protocols::consensus::{BenOr, BenOrSettings, Bit, Propose};
-use protocols::link::Assumed;
+use protocols::link::AssumedLink;
 use protocols::register::property::checker as of_registers;
-use protocols::register::{Asks, Operation, QuorumRegister, QuorumSettings};
+use protocols::register::{QuorumRegister, QuorumSettings, RegisterOperation, RequestTargets};
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::Finding;
+use sim_core::kernel::property::CheckResult;
 use sim_core::kernel::random::Delay;
 use sim_core::sim::{Setup, Sim};
 
@@ -15,31 +15,35 @@ use super::{compare, seed_sets};
 
 fn setup(nodes: u32, seed: u64) -> Setup {
     let mut setup = Setup::new(nodes, seed);
-    let (min, max) = (Span::from_millis(1), Span::from_millis(10));
+    let (min, max) = (SimDuration::from_millis(1), SimDuration::from_millis(10));
     let latency = Delay::Uniform { min, max };
-    setup.network.law.latency = latency.sampler().expect("a law");
+    setup.network.default_channel.latency = latency.sampler().expect("a law");
     setup
 }
 
-/// Somebody writes, and as soon as that is long over somebody reads: is it stale? Each asks no more nodes than have to answer, so
-/// that the value is on `write` nodes, and not on more of them as time goes on.
+/// Returns whether a read long after a completed write is stale. Each operation contacts only its quorum, so the value
+/// stays on exactly `write` nodes.
 fn is_stale(seed: u64, nodes: u32, read: u32, write: u32) -> bool {
     let settings = QuorumSettings {
-        read: Some(read),
-        write: Some(write),
+        read_quorum: Some(read),
+        write_quorum: Some(write),
         write_back: false,
-        one_writer: true,
-        asks: Asks::Quorum,
+        single_writer: true,
+        targets: RequestTargets::Quorum,
     };
-    let program = |_| QuorumRegister::<char, Perfect>::new(settings).over(Assumed::new());
+    let program = |_| QuorumRegister::<char, Perfect>::new(settings).over(AssumedLink::new());
     let mut sim = Sim::new(setup(nodes, seed), program);
-    sim.request(Span::ZERO, NodeId(0), Operation::Write('a'));
-    // All read equally often.
+    sim.request(SimDuration::ZERO, NodeId(0), RegisterOperation::Write('a'));
+    // Every node is the reader equally often.
     let reader = u32::try_from(seed % u64::from(nodes)).expect("it is small");
-    sim.request(Span::from_secs(1), NodeId(reader), Operation::Read);
+    sim.request(
+        SimDuration::from_secs(1),
+        NodeId(reader),
+        RegisterOperation::Read,
+    );
     let regular = of_registers("regularity", nodes).expect("a property of registers");
-    sim.watch(regular, Span::ZERO);
-    matches!(sim.run().verdicts[0].finding, Finding::Violated(_))
+    sim.watch(regular, SimDuration::ZERO);
+    matches!(sim.run().verdicts[0].result, CheckResult::Violated(_))
 }
 
 #[expect(
@@ -65,7 +69,7 @@ fn stale_reads(runs: u64) {
 }
 
 #[test]
-fn small_quorums_read_what_is_stale_as_often_as_published() {
+fn stale_read_rate_is_as_published() {
     stale_reads(600);
 }
 
@@ -75,35 +79,31 @@ fn published_stale_reads_of_partial_quorums() {
     stale_reads(20_000);
 }
 
-/// Everybody proposes, and decides; gives how many messages that took.
+/// Runs consensus with a proposal from every node and returns the number of messages.
 fn toss(seed: u64, nodes: u32, proposal: impl Fn(u32) -> Bit) -> u64 {
     let settings = BenOrSettings {
         faulty: None,
         bug: None,
     };
-    let program = |_| BenOr::<Perfect>::new(settings).over(Assumed::new());
+    let program = |_| BenOr::<Perfect>::new(settings).over(AssumedLink::new());
     let mut sim = Sim::new(setup(nodes, seed), program);
     for node in 0..nodes {
-        sim.request(Span::ZERO, NodeId(node), Propose(proposal(node)));
+        sim.request(SimDuration::ZERO, NodeId(node), Propose(proposal(node)));
     }
     let promises = ["termination", "agreement", "validity", "integrity"];
     for name in promises {
         let checker = of_consensus(name, nodes).expect("a property of consensus");
-        sim.watch(checker, Span::MAX);
+        sim.watch(checker, SimDuration::MAX);
     }
     let outcome = sim.run();
     for (name, verdict) in promises.iter().zip(&outcome.verdicts) {
-        let held = matches!(verdict.finding, Finding::Held(_));
-        assert!(
-            held,
-            "{name}, n={nodes}, seed {seed}: {:?}",
-            verdict.finding
-        );
+        let held = matches!(verdict.result, CheckResult::Held(_));
+        assert!(held, "{name}, n={nodes}, seed {seed}: {:?}", verdict.result);
     }
     outcome.counters.messages
 }
 
-/// Agreement, validity and an end in every run; and a single round if all propose the same.
+/// Checks agreement, validity and termination in every run, and that unanimous proposals need only one round.
 fn coins(runs: u64) {
     for nodes in [3, 5, 7, 9] {
         for seeds in seed_sets(runs) {
@@ -124,12 +124,12 @@ fn coins(runs: u64) {
 }
 
 #[test]
-fn coins_decide_in_every_run() {
+fn ben_or_terminates_in_every_run() {
     coins(100);
 }
 
 #[test]
 #[ignore = "release suite: three thousand runs a row"]
-fn published_promises_of_ben_or() {
+fn published_guarantees_of_ben_or() {
     coins(3_000);
 }

@@ -1,43 +1,48 @@
-//! Published numbers of Raft's elections: how often votes are split, and how long there is no leader (Ongaro and Ousterhout 2014,
-//! figure 16; Ongaro's thesis 2014, chapter 9).
+//! Published results for Raft elections: split vote rate and time without a leader (Ongaro and Ousterhout 2014, Figure
+//! 16; Ongaro 2014, chapter 9).
 
 use std::cell::Cell;
 use std::rc::Rc;
 
-use protocols::raft::{Raft, Reads, Settings};
-use protocols::replicated_log::{Demand, Notice, ReplicatedLog};
+use protocols::raft::{Raft, ReadMode, Settings};
+use protocols::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use sim_core::kernel::random::{Delay, Sampler};
 use sim_core::kernel::time::SimTime;
-use sim_core::sim::{Action, Cut, DiskFault, Fault, Lasting, Setup, Sim, Trigger};
+use sim_core::sim::{
+    Action, DiskFault, Fault, FaultDuration, NetworkPartition, Setup, Sim, Trigger,
+};
 
 use super::{compare, mean, seed_sets, show};
 
-const fn ms(ms: u64) -> Span {
-    Span::from_millis(ms)
+const fn ms(ms: u64) -> SimDuration {
+    SimDuration::from_millis(ms)
 }
 
-/// Raft as the paper has it, without what people added later.
-const fn plain(min: Span, max: Span) -> Settings {
+/// Returns the settings for Raft as described in the paper, without later extensions.
+const fn plain(min: SimDuration, max: SimDuration) -> Settings {
     Settings {
         members: None,
-        election_min: min,
-        election_max: max,
-        heartbeat: Span::from_nanos(min.as_nanos() / 2),
+        election_timeout_min: min,
+        election_timeout_max: max,
+        heartbeat_interval: SimDuration::from_nanos(min.as_nanos() / 2),
         pre_vote: false,
         check_quorum: false,
-        batch: 64,
+        max_batch_size: 64,
         window: 1024,
-        piece: 16_384,
-        reads: Reads::ReadIndex,
-        lease_margin: Span::ZERO,
+        chunk_size: 16_384,
+        read_mode: ReadMode::ReadIndex,
+        lease_margin: SimDuration::ZERO,
         bug: None,
     }
 }
 
 fn uniform(min_us: u64, max_us: u64) -> Sampler {
-    let (min, max) = (Span::from_micros(min_us), Span::from_micros(max_us));
+    let (min, max) = (
+        SimDuration::from_micros(min_us),
+        SimDuration::from_micros(max_us),
+    );
     Delay::Uniform { min, max }.sampler().expect("a law")
 }
 
@@ -54,11 +59,11 @@ const fn real(count: u64) -> f64 {
     count as f64
 }
 
-/// When somebody heard of a leader for the first time after some moment, and of which term.
+/// The time and term at which a node first learned of a leader after a given instant.
 #[derive(Clone, Debug)]
 struct Heard {
     after: SimTime,
-    /// Not from the leader itself, but from a follower.
+    /// Whether only reports from followers count.
     from_others: bool,
     first: Rc<Cell<Option<(SimTime, u64)>>>,
 }
@@ -68,12 +73,12 @@ impl std::hash::Hash for Heard {
 }
 
 impl Property<ReplicatedLog<char>> for Heard {
-    fn see(
+    fn observe(
         &mut self,
         moment: Moment,
-        fact: &Fact<'_, ReplicatedLog<char>>,
+        fact: &Observation<'_, ReplicatedLog<char>>,
     ) -> Result<(), Violation> {
-        if let Fact::Indicated(node, Notice::Leader { term, leader }) = fact
+        if let Observation::Indicated(node, LogIndication::Leader { term, leader }) = fact
             && let Some(leader) = leader
             && moment.at > self.after
             && (leader != node) == self.from_others
@@ -84,23 +89,23 @@ impl Property<ReplicatedLog<char>> for Heard {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::NotExercised
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::NotExercised
     }
 }
 
-/// Runs a cluster until somebody is elected, or should have been: nobody looks at what a leader does. At these times node 0 is asked
-/// to append a command.
+/// Runs a cluster until a leader is elected or the time limit expires. The leader's later behavior is not checked. Node
+/// 0 receives an append request at each of the given times.
 fn heard(
     setup: Setup,
     settings: Settings,
-    after: Span,
+    after: SimDuration,
     from_others: bool,
-    commands: &[Span],
+    commands: &[SimDuration],
 ) -> Option<(SimTime, u64)> {
     let mut sim = Sim::new(setup, |_| Raft::<char, FairLoss>::new(settings));
     for at in commands {
-        sim.request(*at, NodeId(0), Demand::Append('x'));
+        sim.request(*at, NodeId(0), LogRequest::Append('x'));
     }
     let first = Rc::new(Cell::new(None));
     let heard = Heard {
@@ -108,7 +113,7 @@ fn heard(
         from_others,
         first: Rc::clone(&first),
     };
-    sim.watch(Box::new(heard), Span::ZERO);
+    sim.watch(Box::new(heard), SimDuration::ZERO);
     let mut event = 0;
     while first.get().is_none() && sim.run_to(event) {
         event = sim.position().event + 1;
@@ -116,20 +121,20 @@ fn heard(
     first.get()
 }
 
-/// A cluster of `nodes`, of which the last ones never come up.
-fn with_down(nodes: u32, up: u32, seed: u64, latency: Sampler, until: Span) -> Setup {
+/// Returns a cluster of `nodes` nodes in which only the first `up` start.
+fn with_down(nodes: u32, up: u32, seed: u64, latency: Sampler, until: SimDuration) -> Setup {
     let mut setup = Setup::new(nodes, seed);
-    setup.network.law.latency = latency;
-    setup.limits.at = until;
-    setup.limits.when_quiescent = false;
-    setup.counted = 1;
+    setup.network.default_channel.latency = latency;
+    setup.limits.max_time = until;
+    setup.limits.stop_when_quiescent = false;
+    setup.counted_faults = 1;
     let down = (up..nodes).map(NodeId);
     let crashes = down.map(|node| Fault::crash(0, node, Trigger::Start));
     setup.faults.extend(crashes);
     setup
 }
 
-/// The probability of at least `least` successes in `n` attempts.
+/// Returns the probability of at least `least` successes in `n` trials.
 fn binomial_tail(n: u32, p: f64, least: u32) -> f64 {
     let (mut term, mut sum) = ((0..n).fold(1.0, |all, _| all * (1.0 - p)), 0.0);
     for k in 0..=n {
@@ -141,7 +146,8 @@ fn binomial_tail(n: u32, p: f64, least: u32) -> f64 {
     sum
 }
 
-/// A vote is split if so many candidates stand within one latency that none gets a majority of all.
+/// A split vote occurs when so many nodes become candidates within one network latency that none wins a majority of the
+/// full cluster.
 fn split_votes(runs: u64) {
     const RANGE_MS: u64 = 100;
     for (n, latency_percent, up) in [
@@ -152,7 +158,7 @@ fn split_votes(runs: u64) {
         (9, 20, 7),
         (9, 20, 5),
     ] {
-        let latency = Span::from_micros(RANGE_MS * 10 * latency_percent);
+        let latency = SimDuration::from_micros(RANGE_MS * 10 * latency_percent);
         let p = real(latency_percent) / 100.0;
         let published = binomial_tail(up, p, up - n / 2);
         for seeds in seed_sets(runs) {
@@ -163,7 +169,7 @@ fn split_votes(runs: u64) {
                 let elected = heard(
                     setup,
                     plain(ms(RANGE_MS), ms(2 * RANGE_MS)),
-                    Span::ZERO,
+                    SimDuration::ZERO,
                     false,
                     &[],
                 );
@@ -177,7 +183,7 @@ fn split_votes(runs: u64) {
 }
 
 #[test]
-fn votes_are_split_as_often_as_published() {
+fn split_vote_rate_is_as_published() {
     split_votes(500);
 }
 
@@ -187,20 +193,21 @@ fn published_split_votes_of_raft() {
     split_votes(10_000);
 }
 
-/// How long the first of `up` waits, in units of the range above the minimum: the least of so many draws.
+/// Checks the earliest election timeout among `up` nodes, as a fraction of the timeout range. It is the minimum of `up`
+/// uniform samples.
 fn first_timeouts(runs: u64) {
     const RANGE_MS: u64 = 100;
     for up in 3..=5_u32 {
         for seeds in seed_sets(runs) {
             let case = format!("first timeout of {up}, seeds {seeds:?}");
-            let latency = Span::from_micros(1);
+            let latency = SimDuration::from_micros(1);
             let wait = |seed| {
                 let law = Delay::Fixed(latency).sampler().expect("a law");
                 let setup = with_down(5, up, seed, law, ms(3 * RANGE_MS));
                 let settings = plain(ms(RANGE_MS), ms(2 * RANGE_MS));
-                let (at, _) =
-                    heard(setup, settings, Span::ZERO, false, &[]).expect("somebody is elected");
-                // It asks for votes, and gets them.
+                let (at, _) = heard(setup, settings, SimDuration::ZERO, false, &[])
+                    .expect("somebody is elected");
+                // Subtract the round trip for requesting votes.
                 let since = at.as_nanos() - 2 * latency.as_nanos();
                 in_ms(since) / real(RANGE_MS) - 1.0
             };
@@ -224,7 +231,7 @@ fn first_timeouts(runs: u64) {
 }
 
 #[test]
-fn the_first_timeout_is_the_least_of_as_many_as_are_up() {
+fn first_timeout_is_the_minimum_over_live_nodes() {
     first_timeouts(500);
 }
 
@@ -234,8 +241,8 @@ fn published_first_timeouts_of_raft() {
     first_timeouts(10_000);
 }
 
-/// How long there is no leader, in units of the range, if timeouts are one to two of them: the thesis's estimate (§9.2). The last
-/// heartbeat was half a unit ago at the most, a quarter on average.
+/// Checks the time without a leader against the estimate in Ongaro 2014, §9.2. The unit is the timeout range, and
+/// timeouts are 1 to 2 units. The last heartbeat was at most 0.5 units ago, and 0.25 on average.
 fn time_without_leader(runs: u64) {
     const RANGE_MS: u64 = 100;
     for (n, latency_percent, up) in [(5_u32, 10_u64, 4_u32), (9, 10, 8), (5, 20, 4), (5, 10, 3)] {
@@ -247,12 +254,13 @@ fn time_without_leader(runs: u64) {
             let case =
                 format!("time without a leader, n={n}, {up} up, latency {l}, seeds {seeds:?}");
             let elect = |seed| {
-                let latency = Delay::Fixed(Span::from_micros(RANGE_MS * 10 * latency_percent));
+                let latency =
+                    Delay::Fixed(SimDuration::from_micros(RANGE_MS * 10 * latency_percent));
                 let latency = latency.sampler().expect("a law");
                 let setup = with_down(n, up, seed, latency, ms(25 * RANGE_MS));
                 let settings = plain(ms(RANGE_MS), ms(2 * RANGE_MS));
-                let (at, _) =
-                    heard(setup, settings, Span::ZERO, false, &[]).expect("somebody is elected");
+                let (at, _) = heard(setup, settings, SimDuration::ZERO, false, &[])
+                    .expect("somebody is elected");
                 in_ms(at.as_nanos()) / real(RANGE_MS) - 0.25
             };
             let (measured, error) = mean(&seeds.map(elect).collect::<Vec<f64>>());
@@ -263,7 +271,7 @@ fn time_without_leader(runs: u64) {
 }
 
 #[test]
-fn there_is_no_leader_for_as_long_as_published() {
+fn time_without_leader_is_as_published() {
     time_without_leader(200);
 }
 
@@ -273,14 +281,21 @@ fn published_time_without_a_leader() {
     time_without_leader(10_000);
 }
 
-/// The thesis's wide area network: 30 to 40 ms one way, timeouts of 300 to 600 ms, none to two of five servers down.
+/// Checks the thesis's wide area network: 30 to 40 ms one-way latency, timeouts of 300 to 600 ms, and zero to two of
+/// five servers down.
 fn wide_area(runs: u64) {
     for seeds in seed_sets(runs) {
         let mut before = [0.0; 3];
         for down in 0..3 {
             let elect = |seed| {
                 let setup = with_down(5, 5 - down, seed, uniform(30_000, 40_000), ms(20_000));
-                let elected = heard(setup, plain(ms(300), ms(600)), Span::ZERO, false, &[]);
+                let elected = heard(
+                    setup,
+                    plain(ms(300), ms(600)),
+                    SimDuration::ZERO,
+                    false,
+                    &[],
+                );
                 in_ms(elected.expect("somebody is elected").0.as_nanos())
             };
             let mut times: Vec<f64> = seeds.clone().map(elect).collect();
@@ -305,7 +320,7 @@ fn wide_area(runs: u64) {
 }
 
 #[test]
-fn an_election_takes_longer_the_more_are_down() {
+fn election_time_grows_with_failed_servers() {
     wide_area(300);
 }
 
@@ -315,56 +330,63 @@ fn published_elections_in_a_wide_area_network() {
     wide_area(2_000);
 }
 
-/// How long the others hear of no leader after node 0, which leads, has crashed some time between two heartbeats; and whether it took
-/// more than one election. Nothing, if it was deposed before: with short timeouts a write to its disk can take too long.
-fn downtime(seed: u64, min: Span, max: Span) -> Option<(f64, bool)> {
-    const STEADY: Span = ms(2_000);
+/// Crashes the leader, node 0, between two heartbeats. Returns the time until the other nodes learn of a new leader,
+/// and whether that took more than one election. Returns `None` if node 0 lost leadership earlier, which a disk write
+/// can cause when timeouts are short.
+fn downtime(seed: u64, min: SimDuration, max: SimDuration) -> Option<(f64, bool)> {
+    const STEADY: SimDuration = ms(2_000);
     let settings = Settings {
         window: 1,
         ..plain(min, max)
     };
     let mut setup = Setup::new(5, seed);
-    setup.network.law.latency = uniform(2_100, 3_900);
-    setup.limits.at = ms(100_000);
-    setup.limits.when_quiescent = false;
-    setup.counted = 3;
-    // A different moment of the interval for each seed, evenly.
+    setup.network.default_channel.latency = uniform(2_100, 3_900);
+    setup.limits.max_time = ms(100_000);
+    setup.limits.stop_when_quiescent = false;
+    setup.counted_faults = 3;
+    // Spread the crash times uniformly over the heartbeat interval, by seed.
     let part = seed.wrapping_mul(0x9e37_79b9) % 1_000;
-    let crash = Span::from_nanos(STEADY.as_nanos() + settings.heartbeat.as_nanos() * part / 1_000);
+    let crash = SimDuration::from_nanos(
+        STEADY.as_nanos() + settings.heartbeat_interval.as_nanos() * part / 1_000,
+    );
     setup
         .faults
         .push(Fault::crash(0, NodeId(0), Trigger::At(crash)));
     for node in (0..5).map(NodeId) {
-        let flaw = DiskFault::Slow(uniform(4_800, 7_200));
+        let kind = DiskFault::Slow(uniform(4_800, 7_200));
         setup.faults.push(Fault {
             number: 1,
             trigger: Trigger::Start,
-            action: Action::Disk { node, flaw },
-            lasting: Lasting::Forever,
+            action: Action::Disk { node, kind },
+            duration: FaultDuration::Forever,
         });
-        // The clocks of the others are slow at first, so that node 0 leads.
+        // The other nodes' clocks start slow so that node 0 becomes the leader.
         if node.0 > 0 {
             setup.faults.push(Fault {
                 number: 2,
                 trigger: Trigger::Start,
-                action: Action::Drift {
+                action: Action::ClockDrift {
                     node,
                     ppm: -900_000,
                 },
-                lasting: Lasting::Until(ms(1_500)),
+                duration: FaultDuration::Until(ms(1_500)),
             });
         }
     }
-    // The leader hears nothing more from nodes 3 and 4: they get the first of two commands, and only heartbeats after it.
-    let cut = Cut::OneWay(
+    // The leader receives nothing more from nodes 3 and 4, so they get the first of two commands and then only
+    // heartbeats.
+    let partition = NetworkPartition::OneWay(
         [3, 4].map(NodeId).into_iter().collect(),
         [NodeId(0)].into_iter().collect(),
     );
     setup.faults.push(Fault {
         number: 2,
         trigger: Trigger::At(ms(1_700)),
-        action: Action::Cut { cut, flap: None },
-        lasting: Lasting::Forever,
+        action: Action::Partition {
+            partition,
+            flap: None,
+        },
+        duration: FaultDuration::Forever,
     });
     let commands = [ms(1_750), ms(1_850)];
     let (at, term) =
@@ -373,8 +395,8 @@ fn downtime(seed: u64, min: Span, max: Span) -> Option<(f64, bool)> {
     (at > crash).then(|| (in_ms(at.since(crash).as_nanos()), term > 2))
 }
 
-/// Figure 16: without a spread of timeouts votes are split again and again; with one, shorter timeouts are better until messages
-/// take as long. Two of the four followers lack a command, so they cannot be elected.
+/// Figure 16: without randomized timeouts, split votes repeat. With them, shorter timeouts reduce downtime until they
+/// approach the network latency. Two of the four followers lack a command, so they cannot be elected.
 fn leader_crashes(runs: u64) {
     for seeds in seed_sets(runs) {
         leader_crashes_of(seeds.start, runs);
@@ -399,7 +421,7 @@ fn leader_crashes_of(first: u64, runs: u64) {
         (mean, real(split) / real(runs), least)
     };
     let spread = [150, 151, 155, 175, 200, 300].map(|max| row(150, max));
-    // Of a first election that nobody disturbs half fail: who stands first may lack a command.
+    // Half of the uncontested first elections fail, because the first candidate may lack a command.
     let error = 3.0 * (0.25 / real(runs)).sqrt();
     assert!(
         spread.windows(2).all(|two| two[0].1 >= two[1].1 - error),

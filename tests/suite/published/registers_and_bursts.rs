@@ -1,65 +1,72 @@
-//! Published numbers that no single protocol owns, found again by running: updates lost to a clock that is behind, bursts of loss.
+//! Reproduces published results that are not specific to one protocol: lost updates due to clock skew, and burst loss.
 
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use protocols::link::{AnyLink, Keyring, LinkChoice};
+use protocols::link::{AnyLink, Keyring, LinkConfig};
 use protocols::register::property::checker;
-use protocols::register::{LastWriterWins, Operation, Stamping};
+use protocols::register::{LastWriterWins, RegisterOperation, TimestampKind};
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
-use sim_core::kernel::random::{Delay, Key, Purpose};
-use sim_core::sim::{Action, Fault, Job, Lasting, Loss, Repeat, Setup, Sim, Trigger};
+use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
+use sim_core::kernel::random::{Delay, DrawKey, Purpose};
+use sim_core::sim::{Action, Fault, FaultDuration, Job, Loss, Repeat, Setup, Sim, Trigger};
 
 use super::{compare, mean, seed_sets};
 
-/// The mean over the runs is the published value: within three standard errors and one unit of its last digit.
+/// Asserts that the mean is within three standard errors, plus one unit in the last digit, of the published value.
 fn accept(case: &str, values: &[f64], published: f64, last_digit: f64) {
     let (mean, error) = mean(values);
     compare(case, published, mean, 3.0 * error + last_digit);
 }
 
-/// When B writes, once; long after the first writes of A that its clock could have missed.
-const WHEN: Span = Span::from_secs(2);
+/// The time of B's only write. It is late enough that A has been writing for longer than the clock skew.
+const WHEN: SimDuration = SimDuration::from_secs(2);
 
-/// Is B's write dropped without a word? A writes at exponential distances, B's clock is behind, messages take a
-/// microsecond.
-fn loses_an_update(seed: u64, per_second: u64, behind: Span, stamping: Stamping) -> bool {
+/// Returns whether B's write is silently dropped. A's writes form a Poisson process, B's clock lags, and the latency is
+/// one microsecond.
+fn loses_an_update(
+    seed: u64,
+    per_second: u64,
+    behind: SimDuration,
+    stamping: TimestampKind,
+) -> bool {
     let (a, b) = (NodeId(0), NodeId(1));
     let mut setup = Setup::new(2, seed);
-    setup.network.law.latency = Delay::Fixed(Span::from_micros(1)).sampler().expect("a law");
-    setup.counted = 1;
+    setup.network.default_channel.latency = Delay::Fixed(SimDuration::from_micros(1))
+        .sampler()
+        .expect("a law");
+    setup.counted_faults = 1;
     setup.faults.push(Fault {
         number: 0,
         trigger: Trigger::Start,
-        action: Action::Skew {
+        action: Action::ClockSkew {
             node: b,
             by: -i64::try_from(behind.as_nanos()).expect("a short time"),
         },
-        lasting: Lasting::Forever,
+        duration: FaultDuration::Forever,
     });
     let mut sim = Sim::new(setup, |_| LastWriterWins::<u32, FairLoss>::new(stamping));
     let distance = Delay::Exponential {
-        mean: Span::from_nanos(1_000_000_000 / per_second),
-        min: Span::ZERO,
+        mean: SimDuration::from_nanos(1_000_000_000 / per_second),
+        min: SimDuration::ZERO,
         max: None,
     };
     let distance = distance.sampler().expect("a law");
-    let draws = Key::new(seed, Purpose::Workload);
-    let mut at = Span::ZERO;
+    let draws = DrawKey::new(seed, Purpose::Workload);
+    let mut at = SimDuration::ZERO;
     for value in 1.. {
         at = at.saturating_add(distance.sample(draws.at(u64::from(a.0), u64::from(value)), 0));
         if at >= WHEN {
             break;
         }
-        sim.request(at, a, Operation::Write(value));
+        sim.request(at, a, RegisterOperation::Write(value));
     }
-    sim.request(WHEN, b, Operation::Write(0));
+    sim.request(WHEN, b, RegisterOperation::Write(0));
     let lost = checker("no_lost_update", 2).expect("a property of registers");
-    sim.watch(lost, Span::ZERO);
+    sim.watch(lost, SimDuration::ZERO);
     let outcome = sim.run();
     let marked = outcome.marks.contains_key("write_took_no_effect");
-    let judged = matches!(outcome.verdicts[0].finding, Finding::Violated(_));
+    let judged = matches!(outcome.verdicts[0].result, CheckResult::Violated(_));
     assert_eq!(
         marked, judged,
         "seed {seed}: the mark and the property agree"
@@ -67,19 +74,19 @@ fn loses_an_update(seed: u64, per_second: u64, behind: Span, stamping: Stamping)
     judged
 }
 
-/// A write is lost if the other has written within the time by which the clock is behind.
+/// A write is lost if the other node wrote within the preceding skew interval.
 #[test]
-fn writes_of_a_late_clock_are_lost_as_often_as_published() {
-    let half = Span::from_millis(500);
+fn lost_update_rate_under_clock_skew_is_as_published() {
+    let half = SimDuration::from_millis(500);
     for (per_second, published) in [(1, 0.3935), (2, 0.6321), (10, 0.9933)] {
         for seeds in seed_sets(1_000) {
             let case = format!("{per_second} a second, seeds {seeds:?}");
             let lost: Vec<f64> = seeds
                 .clone()
-                .map(|seed| f64::from(loses_an_update(seed, per_second, half, Stamping::Wall)))
+                .map(|seed| f64::from(loses_an_update(seed, per_second, half, TimestampKind::Wall)))
                 .collect();
             accept(&case, &lost, published, 0.0001);
-            for stamping in [Stamping::Versions, Stamping::Hybrid] {
+            for stamping in [TimestampKind::Versions, TimestampKind::Hybrid] {
                 let none = seeds
                     .clone()
                     .take(200)
@@ -90,7 +97,7 @@ fn writes_of_a_late_clock_are_lost_as_often_as_published() {
     }
 }
 
-/// How many messages in a row were lost, each time that some were.
+/// The lengths of bursts of consecutive lost messages.
 #[derive(Clone, Debug, Default)]
 struct Gaps {
     /// The last message that arrived.
@@ -103,8 +110,12 @@ impl std::hash::Hash for Gaps {
 }
 
 impl Property<Link<u64, FairLoss>> for Gaps {
-    fn see(&mut self, _: Moment, fact: &Fact<'_, Link<u64, FairLoss>>) -> Result<(), Violation> {
-        if let Fact::Indicated(_, arrival) = fact {
+    fn observe(
+        &mut self,
+        _: Moment,
+        fact: &Observation<'_, Link<u64, FairLoss>>,
+    ) -> Result<(), Violation> {
+        if let Observation::Indicated(_, arrival) = fact {
             let gap = arrival.msg - self.last.map_or(0, |last| last + 1);
             if gap > 0 {
                 self.lengths.borrow_mut().push(gap);
@@ -114,12 +125,12 @@ impl Property<Link<u64, FairLoss>> for Gaps {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::NotExercised
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::NotExercised
     }
 }
 
-/// The share of messages that is lost, and the mean length of a burst, over so many messages.
+/// Returns the loss rate and the mean burst length over the given number of messages.
 #[expect(
     clippy::cast_precision_loss,
     reason = "numbers of messages, far below 2^53"
@@ -127,29 +138,30 @@ impl Property<Link<u64, FairLoss>> for Gaps {
 fn bursts(seed: u64, messages: u64) -> (f64, f64) {
     let p = |text| Probability::parse(text).expect("a probability");
     let mut setup = Setup::new(2, seed);
-    setup.network.law.loss = Loss::GilbertElliott {
+    setup.network.default_channel.loss = Loss::GilbertElliott {
         to_bad: p("0.01"),
         to_good: p("0.3"),
         good: Probability::NEVER,
         bad: Probability::ALWAYS,
     };
-    setup.limits.at = Span::from_secs(3_600);
-    let link = |me| AnyLink::<u64, FairLoss>::new(LinkChoice::Passing, Keyring::of_seed(seed, me));
+    setup.limits.max_time = SimDuration::from_secs(3_600);
+    let link =
+        |me| AnyLink::<u64, FairLoss>::new(LinkConfig::PassThrough, Keyring::from_seed(seed, me));
     let mut sim = Sim::new(setup, link);
-    let every = Span::from_millis(1);
-    sim.job(Job {
-        at: Span::ZERO,
-        repeat: Some(Repeat::period(every, every.saturating_mul(messages))),
+    let every = SimDuration::from_millis(1);
+    sim.add_job(Job {
+        at: SimDuration::ZERO,
+        repeat: Some(Repeat::periodic(every, every.saturating_mul(messages))),
         nodes: vec![NodeId(0)],
         request: Transmit {
             to: Group::One(NodeId(1)),
             msg: 0,
         },
-        again: |first, msg| Transmit { msg, ..*first },
+        nth_request: |first, msg| Transmit { msg, ..*first },
     });
     let gaps = Gaps::default();
     let lengths = Rc::clone(&gaps.lengths);
-    sim.watch(Box::new(gaps), Span::ZERO);
+    sim.watch(Box::new(gaps), SimDuration::ZERO);
     let outcome = sim.run();
     assert_eq!(outcome.counters.messages, messages);
     let lost = outcome.counters.lost as f64 / messages as f64;
@@ -170,14 +182,15 @@ fn bursts_are_as_published(runs: u64, messages: u64) {
     }
 }
 
-/// Stationary loss a/(a+b), mean burst 1/b. Fewer runs, and the tolerance that goes with them.
+/// The stationary loss rate is a/(a+b), and the mean burst length is 1/b. Uses fewer runs and a correspondingly wider
+/// tolerance.
 #[test]
-fn bursts_of_loss_are_as_published() {
+fn burst_loss_is_as_published() {
     bursts_are_as_published(50, 10_000);
 }
 
 #[test]
 #[ignore = "release suite: a thousand runs a set"]
-fn bursts_of_loss_are_as_published_in_a_thousand_runs() {
+fn burst_loss_is_as_published_in_a_thousand_runs() {
     bursts_are_as_published(1_000, 10_000);
 }

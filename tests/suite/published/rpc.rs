@@ -1,34 +1,34 @@
-//! Remote calls and the servers behind them: what queueing theory, Dean and Barroso, Brooker, and the book on site reliability say.
+//! Published results for RPCs and servers, from queueing theory, Dean and Barroso, Brooker, and the Google SRE book.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use protocols::rpc::{
-    Backends, Backoff, Balance, Both, Call, Capacity, Client, Counter, CounterRequest, FanOut,
-    Hedge, Jitter, Key, KeyValue, KeyValueRequest, LateRetry, Outcome, Policy, Progress, Retention,
-    Rpc, Server, Service, Storage,
+    Backends, Backoff, Call, CallEvent, CallOutcome, CallPolicy, Capacity, Client, Combined,
+    Counter, CounterRequest, DedupRetention, FanOut, HedgingPolicy, IdempotencyKey, Jitter,
+    KeyValue, KeyValueRequest, LateRetry, LoadBalancing, Rpc, Server, Service, Storage,
 };
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use sim_core::kernel::random::{Delay, Sampler};
 use sim_core::kernel::text::Text;
 use sim_core::kernel::time::SimTime;
-use sim_core::sim::{Every, Job, Loss, Outcome as Run, Repeat, Setup, Sim};
+use sim_core::sim::{Interarrival, Job, Loss, Repeat, Setup, Sim, SimOutcome as Run};
 
 use super::{compare, mean, seed_sets, show};
 
-type Services = Both<Counter, KeyValue>;
+type Services = Combined<Counter, KeyValue>;
 type Request = <Services as Service>::Request;
 type Process = Either<Client<Services, FairLoss>, Server<Services, FairLoss>>;
 
 const READ: Request = Either::Left(CounterRequest::Read);
 const ADD: Request = Either::Left(CounterRequest::Add(1));
 
-/// The unit of time of the books.
-const UNIT: Span = Span::from_millis(1);
+/// The time unit of the published results.
+const UNIT: SimDuration = SimDuration::from_millis(1);
 
-fn units(span: Span) -> f64 {
+fn units(span: SimDuration) -> f64 {
     float(span.as_nanos()) / float(UNIT.as_nanos())
 }
 
@@ -44,27 +44,27 @@ fn law(law: Delay) -> Sampler {
     law.sampler().expect("a law")
 }
 
-fn exponential(mean: Span) -> Sampler {
+fn exponential(mean: SimDuration) -> Sampler {
     law(Delay::Exponential {
         mean,
-        min: Span::ZERO,
+        min: SimDuration::ZERO,
         max: None,
     })
 }
 
-fn empirical(values: Vec<Span>) -> Sampler {
+fn empirical(values: Vec<SimDuration>) -> Sampler {
     law(Delay::Empirical(values.into()))
 }
 
-/// How each call ended, and how often it was carried out.
+/// The outcome and execution count of each call.
 #[derive(Clone, Debug, Default)]
 struct Calls {
-    begun: BTreeMap<Key, SimTime>,
-    /// Of calls that succeeded, in the order of their ends: how long they took.
-    times: Vec<Span>,
-    attempts: BTreeMap<Key, (bool, u32)>,
-    executions: BTreeMap<Key, u32>,
-    /// Only times are kept, for long runs.
+    begun: BTreeMap<IdempotencyKey, SimTime>,
+    /// Latencies of successful calls, in completion order.
+    times: Vec<SimDuration>,
+    attempts: BTreeMap<IdempotencyKey, (bool, u32)>,
+    executions: BTreeMap<IdempotencyKey, u32>,
+    /// Whether to record only latencies, for long runs.
     only_times: bool,
     ended: u64,
     refused: u64,
@@ -79,25 +79,29 @@ impl std::hash::Hash for CallRecorder {
 }
 
 impl Property<Rpc<Services>> for CallRecorder {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Rpc<Services>>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Rpc<Services>>,
+    ) -> Result<(), Violation> {
         let mut calls = self.0.borrow_mut();
         match fact {
-            Fact::Indicated(_, Either::Left(Progress::Begun { key, .. })) => {
+            Observation::Indicated(_, Either::Left(CallEvent::Begun { key, .. })) => {
                 calls.begun.insert(*key, moment.at);
             }
-            Fact::Indicated(
+            Observation::Indicated(
                 _,
-                Either::Left(Progress::Ended {
+                Either::Left(CallEvent::Ended {
                     key,
                     outcome,
                     attempts,
                 }),
             ) => {
                 let begun = calls.begun.remove(key).expect("it has begun");
-                let succeeded = matches!(outcome, Outcome::Success(_));
+                let succeeded = matches!(outcome, CallOutcome::Success(_));
                 calls.ended += 1;
                 calls.last_end = moment.at;
-                calls.refused += u64::from(matches!(outcome, Outcome::Refused));
+                calls.refused += u64::from(matches!(outcome, CallOutcome::Refused));
                 if succeeded {
                     calls.times.push(moment.at.since(begun));
                 }
@@ -105,7 +109,7 @@ impl Property<Rpc<Services>> for CallRecorder {
                     calls.attempts.insert(*key, (succeeded, *attempts));
                 }
             }
-            Fact::Indicated(_, Either::Right(executed)) if !calls.only_times => {
+            Observation::Indicated(_, Either::Right(executed)) if !calls.only_times => {
                 *calls.executions.entry(executed.key).or_insert(0) += 1;
             }
             _ => (),
@@ -113,30 +117,30 @@ impl Property<Rpc<Services>> for CallRecorder {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::NotExercised
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::NotExercised
     }
 }
 
-/// A cluster: tiers of servers from process 0 on, then clients.
+/// A cluster with server tiers starting at process 0, followed by clients.
 struct Cluster {
     seed: u64,
     tiers: Vec<u32>,
     clients: u32,
-    policy: Policy,
+    policy: CallPolicy,
     fan: FanOut,
     server: Capacity,
-    keys: Option<Retention>,
+    keys: Option<DedupRetention>,
     latency: Delay,
     loss: f64,
 }
 
-/// A server that takes no time.
+/// Returns a server with zero service time.
 fn at_once() -> Capacity {
     Capacity {
         threads: None,
         cores: 1,
-        queue: u32::MAX,
+        queue_limit: u32::MAX,
         cpu: None,
         io: None,
     }
@@ -151,17 +155,17 @@ fn threads(threads: u32, cpu: Sampler) -> Capacity {
     }
 }
 
-/// One client that waits as long as it takes, one server, no delay.
+/// Returns a cluster with one client without a timeout, one server and no network delay.
 fn cluster(seed: u64, server: Capacity) -> Cluster {
     Cluster {
         seed,
         tiers: vec![1],
         clients: 1,
-        policy: Policy::retrying(Span::from_secs(1_000_000), 0),
+        policy: CallPolicy::retrying(SimDuration::from_secs(1_000_000), 0),
         fan: FanOut::One,
         server,
         keys: None,
-        latency: Delay::Fixed(Span::ZERO),
+        latency: Delay::Fixed(SimDuration::ZERO),
         loss: 0.0,
     }
 }
@@ -171,27 +175,27 @@ impl Cluster {
         self.tiers.iter().sum()
     }
 
-    /// Lets every client ask, and runs until all is quiet.
+    /// Issues requests from every client and runs until quiescence.
     fn run(&self, every: Option<Repeat>, request: &Request, only_times: bool) -> (Calls, Run) {
         let mut setup = Setup::new(self.servers() + self.clients, self.seed);
-        setup.network.law.latency = law(self.latency.clone());
+        setup.network.default_channel.latency = law(self.latency.clone());
         if self.loss > 0.0 {
             let loss = Probability::from_f64(self.loss).expect("a probability");
-            setup.network.law.loss = Loss::Bernoulli(loss);
+            setup.network.default_channel.loss = Loss::Bernoulli(loss);
         }
-        setup.limits.at = Span::MAX;
-        setup.limits.events = u64::MAX;
+        setup.limits.max_time = SimDuration::MAX;
+        setup.limits.max_events = u64::MAX;
         let mut sim: Sim<'_, Process> = Sim::new(setup, |node| self.process(node));
         let recorder = CallRecorder::default();
         recorder.0.borrow_mut().only_times = only_times;
-        sim.watch(Box::new(recorder.clone()), Span::ZERO);
+        sim.watch(Box::new(recorder.clone()), SimDuration::ZERO);
         let clients = (self.servers()..self.servers() + self.clients).map(NodeId);
-        sim.job(Job {
-            at: Span::ZERO,
+        sim.add_job(Job {
+            at: SimDuration::ZERO,
             repeat: every,
             nodes: clients.collect(),
             request: Either::Left(Call(request.clone())),
-            again: |request, _| request.clone(),
+            nth_request: |request, _| request.clone(),
         });
         let run = sim.run();
         let calls = recorder.0.borrow().clone();
@@ -214,22 +218,22 @@ impl Cluster {
         let server = |capacity: Capacity| Server::new(capacity, self.keys, Storage::Durable);
         let server = match tiers.get(place + 1).cloned() {
             None => server(self.server.clone()),
-            Some(servers) => server(at_once()).in_front_of(Backends {
+            Some(servers) => server(at_once()).with_backends(Backends {
                 servers,
-                fan: self.fan,
+                fan_out: self.fan,
                 policy: self.policy.clone(),
             }),
         };
         let in_front = place.checked_sub(1).map(|place| tiers[place].clone());
-        Either::Right(server.behind(in_front.unwrap_or_default()))
+        Either::Right(server.with_frontends(in_front.unwrap_or_default()))
     }
 }
 
-fn often(every: Every, count: u64) -> Option<Repeat> {
+fn often(every: Interarrival, count: u64) -> Option<Repeat> {
     Some(Repeat {
         every,
         ramp: None,
-        until: Span::MAX,
+        until: SimDuration::MAX,
         count,
     })
 }
@@ -239,33 +243,33 @@ fn within_three_errors(case: &str, values: &[f64], published: f64, last_digit: f
     compare(case, published, mean, 3.0 * error + last_digit);
 }
 
-/// Three attempts over a network that loses every tenth message, and a server that knows no keys.
+/// Uses three attempts, 10% message loss and a server without idempotency keys.
 #[test]
 fn published_retries_over_a_lossy_network() {
     for seeds in seed_sets(1) {
-        let policy = Policy {
+        let policy = CallPolicy {
             backoff: Backoff {
                 jitter: Jitter::None,
                 ..Backoff::exponential(UNIT, UNIT)
             },
-            ..Policy::retrying(Span::from_millis(10), 2)
+            ..CallPolicy::retrying(SimDuration::from_millis(10), 2)
         };
-        let lossy = |policy: Policy, keys| Cluster {
+        let lossy = |policy: CallPolicy, keys| Cluster {
             policy,
             keys,
             latency: Delay::Fixed(UNIT),
             loss: 0.1,
             ..cluster(seeds.start, at_once())
         };
-        let every = || often(Every::Period(Span::from_millis(50)), 20_000);
+        let every = || often(Interarrival::Period(SimDuration::from_millis(50)), 20_000);
         let (calls, _) = lossy(policy.clone(), None).run(every(), &ADD, false);
         let case = |what: &str| format!("3 attempts, loss 0.1: {what}, seeds {seeds:?}");
-        let per_call = |read: &dyn Fn(&Key, bool, u32) -> f64| -> Vec<f64> {
+        let per_call = |read: &dyn Fn(&IdempotencyKey, bool, u32) -> f64| -> Vec<f64> {
             let all = calls.attempts.iter();
             all.map(|(key, (succeeded, attempts))| read(key, *succeeded, *attempts))
                 .collect()
         };
-        let executed = |key: &Key| calls.executions.get(key).copied().unwrap_or(0);
+        let executed = |key: &IdempotencyKey| calls.executions.get(key).copied().unwrap_or(0);
         let share = |is: bool| f64::from(u32::from(is));
         let of = |what: &str, values: Vec<f64>, published| {
             within_three_errors(&case(what), &values, published, 0.00005);
@@ -285,8 +289,8 @@ fn published_retries_over_a_lossy_network() {
         let unseen = per_call(&|key, ok, _| share(!ok && executed(key) > 0));
         of("executed, but not seen", unseen, 0.00586);
 
-        let patient = Policy {
-            retries: u32::MAX,
+        let patient = CallPolicy {
+            max_retries: u32::MAX,
             ..policy
         };
         let (calls, _) = lossy(patient.clone(), None).run(every(), &ADD, false);
@@ -294,9 +298,9 @@ fn published_retries_over_a_lossy_network() {
         let what = format!("patient, no keys: applied twice, seeds {seeds:?}");
         within_three_errors(&what, &twice, 0.1, 0.00005);
 
-        let keys = Retention {
-            ttl: Span::from_secs(60),
-            per_client: 16,
+        let keys = DedupRetention {
+            ttl: SimDuration::from_secs(60),
+            max_per_client: 16,
             late_retry: LateRetry::Expired,
         };
         let (calls, _) = lossy(patient, Some(keys)).run(every(), &ADD, false);
@@ -305,12 +309,12 @@ fn published_retries_over_a_lossy_network() {
     }
 }
 
-/// The response times of a server, in units, without the first tenth.
+/// Returns the response times of a server in time units, excluding the first 10% as warm-up.
 fn response_times(seed: u64, server: Capacity, gap: Sampler, calls: u64) -> Vec<f64> {
     let server = cluster(seed, server);
     let every = often(
-        Every::Drawn {
-            law: gap,
+        Interarrival::Random {
+            distribution: gap,
             stream: 1,
         },
         calls,
@@ -323,9 +327,9 @@ fn response_times(seed: u64, server: Capacity, gap: Sampler, calls: u64) -> Vec<
         .collect()
 }
 
-/// Time between two calls at this load of `servers` servers that take a unit each.
+/// Returns the inter-arrival distribution that produces this load on `servers` servers with unit service time.
 fn gap(load_percent: u64, servers: u64) -> Sampler {
-    exponential(Span::from_nanos(
+    exponential(SimDuration::from_nanos(
         UNIT.as_nanos() * 100 / (load_percent * servers),
     ))
 }
@@ -334,7 +338,7 @@ fn average(values: &[f64]) -> f64 {
     values.iter().sum::<f64>() / float(values.len() as u64)
 }
 
-/// M/M/1. The standard error of the mean wait over n calls is that of Whitt 1989.
+/// M/M/1. The standard error of the mean waiting time over n calls is from Whitt 1989.
 fn one_server(part: u64) {
     show("server", "published", "measured", "tolerance");
     for (load, calls, response, p99) in [
@@ -381,12 +385,12 @@ fn published_response_times_of_one_server_in_all_calls() {
     one_server(1);
 }
 
-/// M/M/c, M/D/1, M/G/1: the wait is the response without the service.
+/// M/M/c, M/D/1 and M/G/1. The waiting time is the response time minus the service time.
 fn many_servers(part: u64) {
     let fixed = || law(Delay::Fixed(UNIT));
     let bursty = || {
-        let zero = Span::ZERO;
-        empirical(vec![zero, zero, zero, zero, Span::from_millis(5)])
+        let zero = SimDuration::ZERO;
+        empirical(vec![zero, zero, zero, zero, SimDuration::from_millis(5)])
     };
     let service = || exponential(UNIT);
     let rows: [(&str, Capacity, Sampler, u64, f64); 6] = [
@@ -437,7 +441,7 @@ fn many_servers(part: u64) {
         for seeds in seed_sets(1) {
             let calls = calls / part;
             let times = response_times(seeds.start, server.clone(), gap.clone(), calls);
-            // Means of a hundred stretches tell how far the mean may be off, though neighbours are alike.
+            // Consecutive samples are correlated, so estimate the error from 100 batch means.
             let stretch = times.len() / 100;
             let means: Vec<f64> = times.chunks_exact(stretch).map(average).collect();
             let (response, error) = mean(&means);
@@ -459,19 +463,19 @@ fn published_waits_of_many_servers_in_all_calls() {
     many_servers(1);
 }
 
-/// M/M/1/K and Erlang's B: the share of calls that find no room.
+/// M/M/1/K and Erlang B: checks the blocking probability.
 fn lost(name: &str, server: Capacity, gap: Sampler, calls: u64, published: f64) {
     for seeds in seed_sets(1) {
         let every = often(
-            Every::Drawn {
-                law: gap.clone(),
+            Interarrival::Random {
+                distribution: gap.clone(),
                 stream: 1,
             },
             calls,
         );
         let (seen, _) = cluster(seeds.start, server.clone()).run(every, &READ, true);
         let share = float(seen.refused) / float(seen.ended);
-        // Calls that find no room come in runs: a hundred of them are worth one or two tens.
+        // Blocked calls occur in bursts, so 100 of them count as only 10 to 20 independent samples.
         let error = (published * (1.0 - published) / float(calls) * 10.0).sqrt();
         let case = format!("{name}: lost, seeds {seeds:?}");
         compare(&case, published, share, 3.0 * error + 0.00005);
@@ -480,8 +484,8 @@ fn lost(name: &str, server: Capacity, gap: Sampler, calls: u64, published: f64) 
 
 #[test]
 fn published_losses_of_full_servers() {
-    let with_queue = |threads_: u32, queue| Capacity {
-        queue,
+    let with_queue = |threads_: u32, queue_limit| Capacity {
+        queue_limit,
         ..threads(threads_, exponential(UNIT))
     };
     lost(
@@ -507,14 +511,14 @@ fn published_losses_of_full_servers() {
     );
 }
 
-/// What a server can do at most, with 1 unit on a core and 9 of waiting a call.
+/// Checks the maximum throughput when each call takes 1 unit of CPU time and 9 units of waiting.
 #[test]
 fn published_throughput_of_server_architectures() {
     let server = |threads: Option<u32>, cores| Capacity {
         threads,
         cores,
         cpu: Some(law(Delay::Fixed(UNIT))),
-        io: Some(law(Delay::Fixed(Span::from_millis(9)))),
+        io: Some(law(Delay::Fixed(SimDuration::from_millis(9)))),
         ..at_once()
     };
     for (name, server, published) in [
@@ -524,7 +528,7 @@ fn published_throughput_of_server_architectures() {
         ("20 threads, 4 cores", server(Some(20), 4), 2.0),
         ("an event loop", server(None, 1), 1.0),
     ] {
-        let every = often(Every::Period(Span::from_nanos(1)), 2_000);
+        let every = often(Interarrival::Period(SimDuration::from_nanos(1)), 2_000);
         let (calls, _) = cluster(1, server).run(every, &READ, true);
         let throughput = 2_000.0 / units(calls.last_end.since(SimTime::ZERO));
         compare(
@@ -536,7 +540,7 @@ fn published_throughput_of_server_architectures() {
     }
 }
 
-/// The response times of calls that ask `parts` servers at once, each of which takes a time of this law.
+/// Returns the response times of calls that fan out to `parts` servers with the given service time distribution.
 fn fanned_out(seed: u64, parts: u32, law: Sampler, calls: u64) -> (Vec<f64>, Run) {
     let server = Capacity {
         io: Some(law),
@@ -547,15 +551,15 @@ fn fanned_out(seed: u64, parts: u32, law: Sampler, calls: u64) -> (Vec<f64>, Run
         fan: FanOut::Parallel,
         ..cluster(seed, server)
     };
-    let every = often(Every::Period(Span::from_secs(1)), calls);
+    let every = often(Interarrival::Period(SimDuration::from_secs(1)), calls);
     let (calls, run) = cluster.run(every, &READ, true);
     (calls.times.iter().map(|span| units(*span)).collect(), run)
 }
 
-/// Dean and Barroso 2013: some part of a call is slow.
+/// Dean and Barroso 2013: the probability that at least one subrequest of a call is slow.
 fn fan_outs(part: u64) {
     let one_slow_of = |count: usize| {
-        let mut times = vec![Span::from_micros(1); count];
+        let mut times = vec![SimDuration::from_micros(1); count];
         times[0] = UNIT;
         empirical(times)
     };
@@ -589,30 +593,30 @@ fn published_fan_outs_in_all_calls() {
     fan_outs(1);
 }
 
-/// A reply takes 1, and one in a hundred 100; after 2 another server is asked.
+/// A response takes 1 unit, or 100 units in 1% of cases. The client sends a hedged request after 2 units.
 #[test]
 fn published_hedged_requests() {
     let mut times = vec![UNIT; 100];
-    times[0] = Span::from_millis(100);
+    times[0] = SimDuration::from_millis(100);
     let server = Capacity {
         io: Some(empirical(times)),
         ..at_once()
     };
     for seeds in seed_sets(1) {
-        let hedge = Hedge {
-            after: Span::from_millis(2),
-            cancels: false,
+        let hedge = HedgingPolicy {
+            delay: SimDuration::from_millis(2),
+            cancel_slower: false,
         };
         let hedged = Cluster {
             tiers: vec![2],
-            policy: Policy {
+            policy: CallPolicy {
                 hedge: Some(hedge),
-                balance: Balance::RoundRobin,
-                ..Policy::retrying(Span::from_secs(10), 0)
+                load_balancing: LoadBalancing::RoundRobin,
+                ..CallPolicy::retrying(SimDuration::from_secs(10), 0)
             },
             ..cluster(seeds.start, server.clone())
         };
-        let every = often(Every::Period(Span::from_secs(1)), 100_000);
+        let every = often(Interarrival::Period(SimDuration::from_secs(1)), 100_000);
         let (calls, _) = hedged.run(every, &READ, false);
         let times: Vec<f64> = calls.times.iter().map(|span| units(*span)).collect();
         let slow: Vec<f64> = times
@@ -631,18 +635,19 @@ fn published_hedged_requests() {
     }
 }
 
-/// Brooker 2015: `clients` write one register at once. Compare-and-set requests, and the time until all are done in ms.
+/// Brooker 2015: `clients` clients write one register concurrently. Returns the number of compare-and-set requests and
+/// the completion time in milliseconds.
 fn contention(seed: u64, clients: u32, backoff: Backoff) -> (f64, f64) {
     let herd = Cluster {
         clients,
-        policy: Policy {
+        policy: CallPolicy {
             backoff,
-            ..Policy::retrying(Span::from_secs(1_000_000), 0)
+            ..CallPolicy::retrying(SimDuration::from_secs(1_000_000), 0)
         },
         latency: Delay::Normal {
-            mean: Span::from_millis(10),
-            sd: Span::from_millis(2),
-            min: Span::ZERO,
+            mean: SimDuration::from_millis(10),
+            sd: SimDuration::from_millis(2),
+            min: SimDuration::ZERO,
             max: None,
         },
         ..cluster(seed, at_once())
@@ -660,19 +665,19 @@ fn contention(seed: u64, clients: u32, backoff: Backoff) -> (f64, f64) {
 
 #[test]
 fn published_contention_with_backoff_and_jitter() {
-    let most = Span::from_secs(2);
-    // The published model begins with the second of the doubled waits.
+    let most = SimDuration::from_secs(2);
+    // The published model starts at the second step of the exponential backoff.
     let doubling = |jitter| Backoff {
         jitter,
-        ..Backoff::exponential(Span::from_millis(10), most)
+        ..Backoff::exponential(SimDuration::from_millis(10), most)
     };
     let none = Backoff {
         jitter: Jitter::None,
-        ..Backoff::exponential(Span::ZERO, Span::ZERO)
+        ..Backoff::exponential(SimDuration::ZERO, SimDuration::ZERO)
     };
     let decorrelated = Backoff {
         jitter: Jitter::Decorrelated,
-        ..Backoff::exponential(Span::from_millis(5), most)
+        ..Backoff::exponential(SimDuration::from_millis(5), most)
     };
     let rows = [
         ("none", none, [(10, 51.0, 379.0), (100, 2420.0, 2027.0)]),
@@ -716,7 +721,7 @@ fn published_contention_with_backoff_and_jitter() {
                 calls_of.insert((name, clients), measured);
             }
         }
-        // What the article concludes.
+        // Check the article's conclusions.
         let calls = |name| calls_of[&(name, 100)];
         assert!(
             calls("equal") * 2.0 < calls("no jitter") && calls("full") * 2.0 < calls("no jitter")
@@ -729,21 +734,21 @@ fn published_contention_with_backoff_and_jitter() {
     }
 }
 
-/// Four attempts at each of three layers, and a last server that refuses everything (Beyer et al. 2016, ch. 22).
+/// Each of three layers makes four attempts, and the last server rejects every request (Beyer et al. 2016, chapter 22).
 #[test]
 fn published_amplification_of_retries_in_layers() {
     let refuses = Capacity {
-        queue: 0,
+        queue_limit: 0,
         ..at_once()
     };
     let chain = Cluster {
         tiers: vec![1, 1, 1],
-        policy: Policy::retrying(Span::from_secs(1_000), 3),
+        policy: CallPolicy::retrying(SimDuration::from_secs(1_000), 3),
         ..cluster(1, refuses)
     };
     let (calls, run) = chain.run(None, &ADD, false);
     assert_eq!(calls.refused, 1);
-    let requests = float(run.counters.kinds.of("Request").net);
+    let requests = float(run.counters.kinds.get("Request").net);
     compare(
         "4 attempts, 3 layers: at the last",
         64.0,

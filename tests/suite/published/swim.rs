@@ -1,36 +1,36 @@
-//! Published numbers of SWIM (Das, Gupta, Motivala 2002; Gupta, Chandra, Goldszmidt 2001): how soon a crash is found, how
-//! often a live member is wronged, and what it costs.
+//! Published results for SWIM (Das, Gupta and Motivala 2002; Gupta, Chandra and Goldszmidt 2001): detection time, false
+//! positive rate and message load.
 
 use std::cell::Cell;
 use std::rc::Rc;
 
-use protocols::detector::{Detector, EventuallyAccurate, Opinion};
+use protocols::detector::{Detector, DetectorEvent, EventuallyAccurate};
 use protocols::gossip::swim::{Message, ProbeOrder, Refutation, Settings, Swim, Timer};
-use protocols::link::Assumed;
-use sim_core::kernel::env::Choices;
+use protocols::link::AssumedLink;
+use sim_core::kernel::env::ChoiceSource;
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
-use sim_core::kernel::random::{Key, Purpose};
-use sim_core::kernel::rig::Rig;
+use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
+use sim_core::kernel::random::{DrawKey, Purpose};
+use sim_core::kernel::test_harness::TestHarness;
 use sim_core::kernel::time::SimTime;
 use sim_core::sim::{Fault, Loss, Setup, Sim, Trigger};
 
 use super::{compare, show};
 
-const PERIOD: Span = Span::from_millis(100);
+const PERIOD: SimDuration = SimDuration::from_millis(100);
 
 const SETTINGS: Settings = Settings {
     period: PERIOD,
-    timeout: Span::from_millis(20),
+    ping_timeout: SimDuration::from_millis(20),
     proxies: 0,
-    order: ProbeOrder::Random,
-    suspicion: Span::ZERO,
-    refuting: Refutation::On,
+    probe_order: ProbeOrder::Random,
+    suspicion_timeout: SimDuration::ZERO,
+    refutation: Refutation::On,
     lambda: 0,
-    carried: 0,
-    reconnect: Span::ZERO,
-    suspicion_max: Span::ZERO,
-    health: 0,
+    max_piggyback: 0,
+    reconnect_interval: SimDuration::ZERO,
+    max_suspicion_timeout: SimDuration::ZERO,
+    max_health_multiplier: 0,
 };
 
 #[expect(clippy::cast_precision_loss, reason = "counts far below 2^53")]
@@ -38,7 +38,7 @@ const fn real(count: u64) -> f64 {
     count as f64
 }
 
-/// When somebody was suspected for the first time.
+/// The time of the first suspicion.
 #[derive(Clone, Debug, Default)]
 struct First(Rc<Cell<Option<SimTime>>>);
 
@@ -47,37 +47,38 @@ impl std::hash::Hash for First {
 }
 
 impl Property<Detector<EventuallyAccurate>> for First {
-    fn see(
+    fn observe(
         &mut self,
         moment: Moment,
-        fact: &Fact<'_, Detector<EventuallyAccurate>>,
+        fact: &Observation<'_, Detector<EventuallyAccurate>>,
     ) -> Result<(), Violation> {
-        if let Fact::Indicated(_, Opinion::Suspect(_)) = fact {
+        if let Observation::Indicated(_, DetectorEvent::Suspect(_)) = fact {
             self.0.set(self.0.get().or(Some(moment.at)));
         }
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::NotExercised
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::NotExercised
     }
 }
 
-/// In which period after its crash, at the start of one, a member is found to have failed; periods are aligned.
+/// Returns the period in which a crash is detected, counted from the crash. Periods are aligned, and the crash occurs
+/// at the start of one.
 fn found_in(seed: u64, nodes: u32) -> u64 {
     const PERIODS_MAX: u64 = 25;
     let mut setup = Setup::new(nodes, seed);
-    setup.counted = 1;
-    setup.limits.at = PERIOD.saturating_mul(PERIODS_MAX + 1);
+    setup.counted_faults = 1;
+    setup.limits.max_time = PERIOD.saturating_mul(PERIODS_MAX + 1);
     setup
         .faults
         .push(Fault::crash(0, NodeId(0), Trigger::At(PERIOD)));
     let mut sim = Sim::new(setup, |_| {
-        Swim::new(SETTINGS).over(Assumed::<_, FairLoss>::new())
+        Swim::new(SETTINGS).over(AssumedLink::<_, FairLoss>::new())
     });
     let first = First::default();
     let when = Rc::clone(&first.0);
-    sim.watch(Box::new(first), Span::ZERO);
+    sim.watch(Box::new(first), SimDuration::ZERO);
     sim.run();
     let found = when
         .get()
@@ -85,7 +86,7 @@ fn found_in(seed: u64, nodes: u32) -> u64 {
     found - 1
 }
 
-/// The mean is e/(e−1), and a crash stays unfound for k periods with probability e^−k.
+/// The mean is e/(e−1), and a crash stays undetected for k periods with probability e^−k.
 fn detection_time(nodes: u32, runs: u64, tolerance: f64) {
     for first_seed in [0, 1_000_000] {
         let found: Vec<u64> = (first_seed..first_seed + runs)
@@ -110,9 +111,9 @@ fn detection_time(nodes: u32, runs: u64, tolerance: f64) {
     }
 }
 
-/// Fewer runs, and the tolerance that goes with them: three standard errors at a standard deviation of 0.96.
+/// Uses fewer runs, with a tolerance of three standard errors at a standard deviation of 0.96.
 #[test]
-fn a_crash_is_found_as_soon_as_published() {
+fn detection_time_is_as_published() {
     detection_time(40, 300, 0.18);
 }
 
@@ -122,22 +123,23 @@ fn published_detection_time_of_swim() {
     detection_time(200, 2_000, 0.07);
 }
 
-/// What `nodes` members measure in so many aligned periods, all alive, if each message is lost with probability `loss`: the
-/// share of probes that fail, and messages a probe.
+/// Returns the fraction of failed probes and the messages per probe over `periods` aligned periods. All members are
+/// alive, and each message is lost with probability `loss`.
 fn probes(seed: u64, periods: u64, loss: &str, proxies: u32) -> (f64, f64) {
     const NODES: u32 = 10;
     let mut setup = Setup::new(NODES, seed);
-    setup.network.law.loss = Loss::Bernoulli(Probability::parse(loss).expect("a probability"));
-    setup.limits.events = u64::MAX;
-    setup.limits.at = Span::from_nanos(PERIOD.as_nanos() * periods - 1);
-    // A suspect stays in the group: who is wronged once can be wronged again.
+    setup.network.default_channel.loss =
+        Loss::Bernoulli(Probability::parse(loss).expect("a probability"));
+    setup.limits.max_events = u64::MAX;
+    setup.limits.max_time = SimDuration::from_nanos(PERIOD.as_nanos() * periods - 1);
+    // Suspects stay in the group, so a member can be falsely suspected repeatedly.
     let settings = Settings {
         proxies,
-        suspicion: Span::from_secs(1_000_000),
+        suspicion_timeout: SimDuration::from_secs(1_000_000),
         ..SETTINGS
     };
     let mut sim = Sim::new(setup, |_| {
-        Swim::new(settings).over(Assumed::<_, FairLoss>::new())
+        Swim::new(settings).over(AssumedLink::<_, FairLoss>::new())
     });
     let outcome = sim.run();
     let failed = outcome
@@ -146,13 +148,13 @@ fn probes(seed: u64, periods: u64, loss: &str, proxies: u32) -> (f64, f64) {
         .map_or(0, |mark| mark.count);
     let nodes = u64::from(NODES);
     (
-        // The last probe has no verdict yet.
+        // The last probe has not completed yet.
         real(failed) / real(nodes * (periods - 1)),
         real(outcome.counters.messages) / real(nodes * periods),
     )
 }
 
-/// A member is wronged with probability (1−q²)(1−q⁴)^k, and a probe costs (1+q)+(1−q²)k(1+q+q²+q³) messages.
+/// The false positive probability is (1−q²)(1−q⁴)^k, and a probe costs (1+q)+(1−q²)k(1+q+q²+q³) messages.
 fn wronged(periods: u64) {
     let table = [
         ("0.05", [(0, 0.0975), (1, 0.01809), (3, 0.000_622)]),
@@ -170,7 +172,7 @@ fn wronged(periods: u64) {
                 compare(&format!("wronged: {case}"), published, failed, tolerance);
                 let k = f64::from(proxies);
                 let cost = (1.0 + q) + (1.0 - q * q) * k * (1.0 + q + q * q + q * q * q);
-                // No probe costs more than 4k+2: that bounds the deviation of one.
+                // A probe costs at most 4k+2 messages, which bounds its standard deviation.
                 let spread = 3.0 * (4.0 * k + 2.0) / count.sqrt();
                 compare(&format!("messages a probe: {case}"), cost, messages, spread);
                 assert!(messages <= 4.0 * k + 2.0, "{case}: {messages} a probe");
@@ -180,7 +182,7 @@ fn wronged(periods: u64) {
 }
 
 #[test]
-fn live_members_are_wronged_as_often_as_published() {
+fn false_positive_rate_is_as_published() {
     wronged(1_000);
 }
 
@@ -201,23 +203,24 @@ fn published_load_of_swim() {
     compare("messages a probe, loss 0.1, k 3", 3.860, messages, 0.05);
 }
 
-/// A ping whose ack is lost, k requests to proxies, their pings, the acks to them and theirs: 4k+2 messages, and never more.
+/// A probe costs at most 4k+2 messages: a ping, a lost ack, k ping-reqs, k indirect pings, k acks and k forwarded acks.
 #[test]
 fn published_bound_of_the_load_of_swim() {
     for proxies in 0..=3 {
         let settings = Settings {
             proxies,
-            suspicion: Span::from_secs(1_000_000),
+            suspicion_timeout: SimDuration::from_secs(1_000_000),
             ..SETTINGS
         };
         let nodes = proxies + 2;
         let mut most = 0;
         for seed in 0..200 {
             let mut setup = Setup::new(nodes, seed);
-            setup.limits.at = Span::from_nanos(PERIOD.as_nanos() - 1);
-            setup.network.law.loss = Loss::Bernoulli(Probability::ratio(1, 4).expect("a share"));
+            setup.limits.max_time = SimDuration::from_nanos(PERIOD.as_nanos() - 1);
+            setup.network.default_channel.loss =
+                Loss::Bernoulli(Probability::ratio(1, 4).expect("a share"));
             let mut sim = Sim::new(setup, |_| {
-                Swim::new(settings).over(Assumed::<_, FairLoss>::new())
+                Swim::new(settings).over(AssumedLink::<_, FairLoss>::new())
             });
             most = most.max(sim.run().counters.messages);
         }
@@ -226,8 +229,8 @@ fn published_bound_of_the_load_of_swim() {
     }
 }
 
-/// The smallest number of proxies with which a member is wrong about another no more often than wanted:
-/// (1−q²)(1−q⁴)^k e/(e−1) a period.
+/// Checks the minimum number of proxies that meets a target false positive rate, which is (1−q²)(1−q⁴)^k e/(e−1) per
+/// period.
 #[test]
 fn published_number_of_proxies() {
     for (loss, wanted, published) in [(0.05, 1e-3, 3), (0.05, 1e-8, 10), (0.15, 1e-3, 9)] {
@@ -245,17 +248,17 @@ fn published_number_of_proxies() {
     assert!(with_three * 1.582 <= 1.1e-3 && with_two * 1.582 > 1e-3);
 }
 
-/// The members that node 0 of `nodes` probes, period by period, if nobody ever answers.
+/// Returns the member that node 0 probes in each period when no member responds.
 fn probed(seed: u64, nodes: u32, periods: u32) -> Vec<NodeId> {
     let settings = Settings {
-        order: ProbeOrder::RoundRobin,
-        suspicion: Span::from_secs(1_000_000),
+        probe_order: ProbeOrder::RoundRobin,
+        suspicion_timeout: SimDuration::from_secs(1_000_000),
         ..SETTINGS
     };
-    let mut rig = Rig::new(Swim::new(settings));
-    rig.as_node(NodeId(0), nodes).env().choices = Choices::Keyed {
-        key: Key::new(seed, Purpose::Choice),
-        made: 0,
+    let mut rig = TestHarness::new(Swim::new(settings));
+    rig.as_node(NodeId(0), nodes).env().choices = ChoiceSource::Keyed {
+        key: DrawKey::new(seed, Purpose::Choice),
+        choice_count: 0,
     };
     rig.boot();
     for _ in 1..periods {
@@ -272,8 +275,8 @@ fn probed(seed: u64, nodes: u32, periods: u32) -> Vec<NodeId> {
     pings.collect()
 }
 
-/// Round robin over a list of the n−1 others that is shuffled at its end: from one probe of a member to the next it is never
-/// more than 2n−3 periods, and sometimes it is.
+/// With round-robin probing over the n−1 other members, reshuffled after each pass, two probes of a member are at most
+/// 2n−3 periods apart. The bound is tight.
 #[test]
 fn published_bound_of_round_robin_probing() {
     for nodes in 2..=12 {

@@ -2,40 +2,44 @@
 
 use std::cmp::Ordering;
 
-use abstractions::clock::{AnyTime, Said, Timestamp};
-use sim_core::kernel::property::About;
+use abstractions::clock::{AnyTime, Indication, Timestamp};
+use sim_core::kernel::property::PropertyInfo;
 use sim_core::kernel::text::Text;
 
 use super::history::*;
 use super::multicast;
 
-pub type Indication = Said<Text, AnyTime>;
+pub type ClockIndication = Indication<Text, AnyTime>;
 
-pub fn check(h: &History, about: &About) -> Option<Verdict> {
-    let events = h.untrusted_indications::<Indication>();
+pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
+    let events = h.untrusted_indications::<ClockIndication>();
     let is_exact = match about.name {
         "consistent_with_causality" => false,
         "characterizes_causality" => true,
         _ => {
-            let deliveries = select(&h.indications::<Indication>(), |event| match event {
-                Said::Delivered { message, .. } => Some(message.clone()),
-                Said::Cast(_) => None,
+            let deliveries = select(&h.indications::<ClockIndication>(), |event| match event {
+                Indication::Delivered { message, .. } => Some(message.clone()),
+                Indication::Cast(_) => None,
             });
             return multicast::check_deliveries(h, about, &deliveries);
         }
     };
-    let is_cast_of = |a: &Event<Indication>, b: &Event<Indication>| match (&a.value, &b.value) {
-        (Said::Cast(timed), Said::Delivered { message, cast, .. }) => {
-            (a.node, &timed.payload, &timed.at) == (message.origin, &message.payload, cast)
-        }
-        _ => false,
-    };
+    let is_cast_of =
+        |a: &Event<ClockIndication>, b: &Event<ClockIndication>| match (&a.value, &b.value) {
+            (
+                Indication::Cast(timed),
+                Indication::Delivered {
+                    message, sent_at, ..
+                },
+            ) => (a.node, &timed.payload, &timed.at) == (message.origin, &message.payload, sent_at),
+            _ => false,
+        };
     // `past[b][a]`: event `a` happened before event `b`.
     let mut past = vec![vec![false; events.len()]; events.len()];
     for b in 0..events.len() {
         let previous = (0..b).rfind(|a| events[*a].node == events[b].node);
-        let cast = (0..b).find(|a| is_cast_of(&events[*a], &events[b]));
-        for direct in previous.into_iter().chain(cast) {
+        let sent_at = (0..b).find(|a| is_cast_of(&events[*a], &events[b]));
+        for direct in previous.into_iter().chain(sent_at) {
             past[b] = (0..events.len())
                 .map(|a| a == direct || past[direct][a] || past[b][a])
                 .collect();
@@ -44,7 +48,10 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
     let is_trusted = |e: &usize| !h.is_byzantine(events[*e].node, events[*e].index);
     Some(all((0..events.len()).filter(is_trusted), |b| {
         always((0..b).filter(is_trusted), |a| {
-            let claim = events[a].value.at().claim(events[b].value.at());
+            let claim = events[a]
+                .value
+                .timestamp()
+                .causal_cmp(events[b].value.timestamp());
             match past[b][a] {
                 true => claim == Some(Ordering::Less),
                 false => !is_exact || claim.is_none(),

@@ -1,14 +1,14 @@
 //! Consensus and non-blocking atomic commit (Cachin, Guerraoui and Rodrigues, chapter 5 and section 6.6).
 
-use abstractions::atomic_commit::Outcome;
+use abstractions::atomic_commit::TransactionOutcome;
 use abstractions::consensus::{Decide, Propose};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::About;
+use sim_core::kernel::property::PropertyInfo;
 
 use super::history::{Verdict::*, *};
 
-pub fn check<V: Payload>(h: &History, about: &About) -> Option<Verdict> {
+pub fn check<V: Payload>(h: &History, about: &PropertyInfo) -> Option<Verdict> {
     let (proposals, decisions) = (h.requests::<Propose<V>>(), h.indications::<Decide<V>>());
     Some(match about.name {
         "termination" => {
@@ -41,7 +41,7 @@ pub fn check<V: Payload>(h: &History, about: &About) -> Option<Verdict> {
                 let mut conflicts = before(&decisions, d.index)
                     .iter()
                     .filter(|e| e.node != d.node && e.value != d.value);
-                // Correctness changes only with faults, so these are all the prefixes that matter.
+                // The set of correct nodes changes only at faults, so no other prefixes need to be checked.
                 let prefixes = h
                     .faults
                     .iter()
@@ -63,10 +63,10 @@ pub fn check<V: Payload>(h: &History, about: &About) -> Option<Verdict> {
     })
 }
 
-pub fn check_commit(h: &History, about: &About) -> Option<Verdict> {
+pub fn check_commit(h: &History, about: &PropertyInfo) -> Option<Verdict> {
     let (proposals, decisions) = (
-        h.requests::<Propose<Outcome>>(),
-        h.indications::<Decide<Outcome>>(),
+        h.requests::<Propose<TransactionOutcome>>(),
+        h.indications::<Decide<TransactionOutcome>>(),
     );
     // Only the first proposal of a node counts.
     let vote = |node, index| before(&proposals, index).iter().find(|p| p.node == node);
@@ -87,19 +87,19 @@ pub fn check_commit(h: &History, about: &About) -> Option<Verdict> {
                 None => Holds,
             }
         }
-        "abort_validity" => always(decided(Outcome::Abort), |d| {
+        "abort_validity" => always(decided(TransactionOutcome::Abort), |d| {
             h.nodes().into_iter().any(|node| {
-                has_voted(node, Outcome::Abort, d.index)
+                has_voted(node, TransactionOutcome::Abort, d.index)
                     || h.was_down(node, d.index)
                     || !h.is_correct(node, d.index)
             })
         }),
-        "commit_validity" => always(decided(Outcome::Commit), |d| {
+        "commit_validity" => always(decided(TransactionOutcome::Commit), |d| {
             h.nodes()
                 .into_iter()
-                .all(|node| has_voted(node, Outcome::Commit, d.index))
+                .all(|node| has_voted(node, TransactionOutcome::Commit, d.index))
         }),
-        _ => return check::<Outcome>(h, about),
+        _ => return check::<TransactionOutcome>(h, about),
     })
 }
 

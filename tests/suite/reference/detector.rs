@@ -1,9 +1,9 @@
 //! Failure detectors (Chandra and Toueg 1996).
 
-use abstractions::detector::Opinion::{self, Restore, Suspect};
-use scenarios::run::SeenFact;
+use abstractions::detector::DetectorEvent::{self, Restore, Suspect};
+use scenarios::run::EncodedObservation;
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::About;
+use sim_core::kernel::property::PropertyInfo;
 use sim_core::kernel::time::SimTime;
 
 use super::history::{Verdict::*, *};
@@ -12,12 +12,12 @@ use super::history::{Verdict::*, *};
 struct Suspicion {
     suspect: NodeId,
     from: Point,
-    /// When it was revoked, or forgotten in a crash.
+    /// The point at which the suspicion was revoked or lost in a crash.
     until: Option<Point>,
 }
 
-pub fn check(h: &History, about: &About) -> Option<Verdict> {
-    let opinions = h.indications::<Opinion>();
+pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
+    let opinions = h.indications::<DetectorEvent>();
     let suspicions = select(&opinions, |opinion| match opinion {
         Suspect(node) => Some(*node),
         Restore(_) => None,
@@ -30,7 +30,7 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
             });
             let until = restore
                 .into_iter()
-                .chain(h.next(SeenFact::Crashed, s.node, s.index))
+                .chain(h.next(EncodedObservation::Crashed, s.node, s.index))
                 .min();
             Suspicion {
                 suspect: s.value,
@@ -45,7 +45,7 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
             h.has_crashed(node, index) || h.is_away(node, index) || h.is_byzantine(node, index)
         }),
         "strong_completeness" => all(h.nodes(), |crashed| {
-            let crash = h.last(SeenFact::Crashed, crashed, END);
+            let crash = h.last(EncodedObservation::Crashed, crashed, END);
             let Some(crash) = crash.filter(|_| h.is_down(crashed, END) && !h.is_away(crashed, END))
             else {
                 return Holds;
@@ -73,7 +73,7 @@ fn eventually_accurate(h: &History, s: &Suspicion) -> Verdict {
     }
     // The suspicion is justified as long as the suspect is down.
     let recovery = h.last(
-        SeenFact::Recovered,
+        EncodedObservation::Recovered,
         s.suspect,
         s.until.map_or(END, |until| until.index),
     );

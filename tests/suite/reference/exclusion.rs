@@ -1,38 +1,40 @@
 //! Mutual exclusion and leases (Coulouris et al. 2011, 15.2).
 
 use abstractions::{exclusion, lease};
-use sim_core::kernel::property::About;
+use sim_core::kernel::property::PropertyInfo;
 
 use super::history::{Verdict::*, *};
 
-pub fn check(h: &History, about: &About) -> Option<Verdict> {
-    let requests = points(&h.requests::<exclusion::Demand>(), |r| {
-        r.value == exclusion::Demand::Enter
+pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
+    let requests = points(&h.requests::<exclusion::ExclusionRequest>(), |r| {
+        r.value == exclusion::ExclusionRequest::Enter
     });
-    let changes = select(&h.indications::<exclusion::Notice>(), |notice| {
-        Some(*notice == exclusion::Notice::Entered)
-    });
+    let changes = select(
+        &h.indications::<exclusion::ExclusionIndication>(),
+        |notice| Some(*notice == exclusion::ExclusionIndication::Entered),
+    );
     check_grants(h, about, &requests, &[], &changes)
 }
 
-pub fn check_lease(h: &History, about: &About) -> Option<Verdict> {
-    let requests = |demand| points(&h.requests::<lease::Demand>(), |r| r.value == demand);
-    let changes = select(&h.indications::<lease::Notice>(), |notice| {
-        Some(*notice == lease::Notice::Acquired)
+pub fn check_lease(h: &History, about: &PropertyInfo) -> Option<Verdict> {
+    let requests = |demand| points(&h.requests::<lease::Request>(), |r| r.value == demand);
+    let changes = select(&h.indications::<lease::Indication>(), |notice| {
+        Some(*notice == lease::Indication::Acquired)
     });
     check_grants(
         h,
         about,
-        &requests(lease::Demand::Acquire),
-        &requests(lease::Demand::Release),
+        &requests(lease::Request::Acquire),
+        &requests(lease::Request::Release),
         &changes,
     )
 }
 
-/// `changes` are true when a node enters or acquires, and false when it leaves.
+/// Checks a mutual exclusion or lease property. An event in `changes` is true when a node enters or acquires, and false
+/// when it leaves.
 fn check_grants(
     h: &History,
-    about: &About,
+    about: &PropertyInfo,
     requests: &[Point],
     withdrawals: &[Point],
     changes: &[Event<bool>],

@@ -2,12 +2,12 @@
 
 use std::ops::Deref;
 
-use scenarios::run::{Seen, SeenFact};
+use scenarios::run::{EncodedObservation, RecordedObservation};
 use serde::de::DeserializeOwned;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::overlay::Overlay;
-use sim_core::kernel::property::End;
-use sim_core::kernel::time::{SimTime, Span};
+use sim_core::kernel::property::RunEnd;
+use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::kernel::wire;
 
 /// The result of a check. A conjunction has the greatest verdict of its parts.
@@ -37,7 +37,7 @@ pub fn always<T>(items: impl IntoIterator<Item = T>, holds: impl FnMut(T) -> boo
     }
 }
 
-/// The position of a fact in a history, its time and its node.
+/// The position, time and node of an observation in a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Point {
     pub index: usize,
@@ -45,7 +45,7 @@ pub struct Point {
     pub node: NodeId,
 }
 
-/// The position after all facts.
+/// The position after all observations.
 pub const END: usize = usize::MAX;
 
 /// A request or an indication.
@@ -101,7 +101,7 @@ pub fn before<T>(events: &[Event<T>], index: usize) -> &[Event<T>] {
     &events[..events.partition_point(|event| event.index < index)]
 }
 
-/// Returns the response to `request`, if each of `requests` takes the first later response that is still free.
+/// Returns the response to `request`, matching each of `requests` in order with the first later unmatched response.
 pub fn response(request: Point, requests: &[Point], responses: &[Point]) -> Option<Point> {
     let mut free = responses.iter();
     for earlier in requests {
@@ -113,21 +113,31 @@ pub fn response(request: Point, requests: &[Point], responses: &[Point]) -> Opti
     None
 }
 
-/// All facts of a run, and its end.
+/// All observations of a run, and its end.
 pub struct History<'h> {
-    facts: &'h [Seen],
-    /// The facts other than requests and indications, with their positions.
-    pub faults: Vec<(usize, &'h Seen)>,
+    facts: &'h [RecordedObservation],
+    /// The observations other than requests and indications, with their positions.
+    pub faults: Vec<(usize, &'h RecordedObservation)>,
     pub overlay: &'h Overlay,
-    /// Its `disruptions` are not used: [`History::disruptions`] reads them from the facts.
-    pub end: &'h End,
-    pub within: Span,
+    /// The end of the run. Its `disruptions` field is ignored, because [`History::disruptions`] derives them from the
+    /// observations.
+    pub end: &'h RunEnd,
+    pub within: SimDuration,
 }
 
 impl<'h> History<'h> {
-    pub fn new(facts: &'h [Seen], overlay: &'h Overlay, end: &'h End, within: Span) -> Self {
-        let is_fault =
-            |seen: &Seen| !matches!(seen.fact, SeenFact::Requested(..) | SeenFact::Indicated(..));
+    pub fn new(
+        facts: &'h [RecordedObservation],
+        overlay: &'h Overlay,
+        end: &'h RunEnd,
+        within: SimDuration,
+    ) -> Self {
+        let is_fault = |seen: &RecordedObservation| {
+            !matches!(
+                seen.fact,
+                EncodedObservation::Requested(..) | EncodedObservation::Indicated(..)
+            )
+        };
         let faults = facts
             .iter()
             .enumerate()
@@ -164,8 +174,8 @@ impl<'h> History<'h> {
 
     fn encoded(&self, requests: bool) -> Vec<Event<&[u8]>> {
         let events = self.facts.iter().enumerate().filter_map(|(index, seen)| {
-            let ((SeenFact::Requested(node, bytes), true)
-            | (SeenFact::Indicated(node, bytes), false)) = (&seen.fact, requests)
+            let ((EncodedObservation::Requested(node, bytes), true)
+            | (EncodedObservation::Indicated(node, bytes), false)) = (&seen.fact, requests)
             else {
                 return None;
             };
@@ -183,7 +193,12 @@ impl<'h> History<'h> {
     }
 
     /// Returns the last fault of a kind at `node` before a position.
-    pub fn last(&self, kind: fn(NodeId) -> SeenFact, node: NodeId, before: usize) -> Option<Point> {
+    pub fn last(
+        &self,
+        kind: fn(NodeId) -> EncodedObservation,
+        node: NodeId,
+        before: usize,
+    ) -> Option<Point> {
         let mut faults = self.faults.iter().rev();
         let (index, seen) =
             faults.find(|(index, seen)| *index < before && seen.fact == kind(node))?;
@@ -195,7 +210,12 @@ impl<'h> History<'h> {
     }
 
     /// Returns the first fault of a kind at `node` after a position.
-    pub fn next(&self, kind: fn(NodeId) -> SeenFact, node: NodeId, after: usize) -> Option<Point> {
+    pub fn next(
+        &self,
+        kind: fn(NodeId) -> EncodedObservation,
+        node: NodeId,
+        after: usize,
+    ) -> Option<Point> {
         let mut faults = self.faults.iter();
         let (index, seen) =
             faults.find(|(index, seen)| *index > after && seen.fact == kind(node))?;
@@ -207,38 +227,44 @@ impl<'h> History<'h> {
     }
 
     pub fn is_down(&self, node: NodeId, index: usize) -> bool {
-        self.last(SeenFact::Crashed, node, index) > self.last(SeenFact::Recovered, node, index)
+        self.last(EncodedObservation::Crashed, node, index)
+            > self.last(EncodedObservation::Recovered, node, index)
     }
 
     /// Returns whether the node has left, or has not joined yet.
     pub fn is_away(&self, node: NodeId, index: usize) -> bool {
-        self.last(SeenFact::Away, node, index) > self.last(SeenFact::Recovered, node, index)
+        self.last(EncodedObservation::Away, node, index)
+            > self.last(EncodedObservation::Recovered, node, index)
     }
 
     pub fn is_byzantine(&self, node: NodeId, index: usize) -> bool {
-        self.last(SeenFact::Failed, node, index).is_some()
+        self.last(EncodedObservation::Failed, node, index).is_some()
     }
 
     pub fn has_omitted(&self, node: NodeId, index: usize) -> bool {
-        self.last(SeenFact::Omitted, node, index).is_some()
+        self.last(EncodedObservation::Omitted, node, index)
+            .is_some()
     }
 
     /// Returns whether the node has crashed or been away at any time before a position.
     pub fn was_down(&self, node: NodeId, index: usize) -> bool {
-        self.last(SeenFact::Crashed, node, index).is_some()
+        self.last(EncodedObservation::Crashed, node, index)
+            .is_some()
     }
 
-    /// Returns whether the node has crashed at any time before a position. Leaving is no crash.
+    /// Returns whether the node has crashed at any time before a position. Leaving does not count as a crash.
     pub fn has_crashed(&self, node: NodeId, index: usize) -> bool {
         let mut faults = self.faults.iter();
         faults.any(|(at, seen)| {
-            *at < index && seen.fact == SeenFact::Crashed(node) && !self.is_away(node, *at)
+            *at < index
+                && seen.fact == EncodedObservation::Crashed(node)
+                && !self.is_away(node, *at)
         })
     }
 
     /// Returns `since`, or the time of the node's last recovery if that is later.
     pub fn since_recovery(&self, node: NodeId, since: SimTime) -> SimTime {
-        self.last(SeenFact::Recovered, node, END)
+        self.last(EncodedObservation::Recovered, node, END)
             .map_or(since, |recovery| since.max(recovery.at))
     }
 
@@ -251,7 +277,7 @@ impl<'h> History<'h> {
 
     /// Returns whether the node is correct, and has been a member from a position on.
     pub fn is_correct_since(&self, node: NodeId, index: usize) -> bool {
-        let left = self.last(SeenFact::Away, node, END);
+        let left = self.last(EncodedObservation::Away, node, END);
         self.is_correct(node, END)
             && !self.is_away(node, index)
             && left.is_none_or(|left| left.index < index)
@@ -259,17 +285,18 @@ impl<'h> History<'h> {
 
     /// Returns whether the node of `point` does not crash between that point and a position, in either order.
     pub fn same_incarnation(&self, point: Point, index: usize) -> bool {
-        self.last(SeenFact::Crashed, point.node, point.index)
-            == self.last(SeenFact::Crashed, point.node, index)
+        self.last(EncodedObservation::Crashed, point.node, point.index)
+            == self.last(EncodedObservation::Crashed, point.node, index)
     }
 
     /// Returns whether the node of `point` recovered in the same instant, and so may be replaying its log.
     pub fn is_recovering(&self, point: Point) -> bool {
-        self.last(SeenFact::Recovered, point.node, point.index)
+        self.last(EncodedObservation::Recovered, point.node, point.index)
             .is_some_and(|recovery| recovery.at == point.at)
     }
 
-    /// Removes the replays from identical indications of one node. A recovering node first repeats those that it had reported.
+    /// Removes the replays from a list of identical indications of one node. A recovering node first replays the
+    /// indications that it emitted before the crash.
     pub fn without_replays(&self, identical: &[Point]) -> Vec<Point> {
         let mut original: Vec<Point> = Vec::new();
         for point in identical {
@@ -288,7 +315,7 @@ impl<'h> History<'h> {
     /// Returns the start and the end of each temporary fault.
     pub fn disruptions(&self) -> Vec<(SimTime, SimTime)> {
         let periods = self.faults.iter().filter_map(|(_, seen)| match seen.fact {
-            SeenFact::Disrupted(until) => Some((seen.moment.at, until)),
+            EncodedObservation::Disrupted(until) => Some((seen.moment.at, until)),
             _ => None,
         });
         periods.collect()
@@ -323,12 +350,12 @@ impl<'h> History<'h> {
         let deadline = self.deadline(since);
         match done {
             Some(done) if done.at <= deadline => Verdict::Holds,
-            None if self.end.quiet_since.is_none() && !self.covers(deadline) => Verdict::Pending,
+            None if self.end.idle_since.is_none() && !self.covers(deadline) => Verdict::Pending,
             _ => Verdict::Violated,
         }
     }
 
-    /// Returns the verdict on a request that lapses when its node crashes or stops being correct.
+    /// Returns the verdict on a request whose obligation is canceled when its node crashes or stops being correct.
     pub fn eventually_answered(&self, request: Point, response: Option<Point>) -> Verdict {
         let until = response.map_or(END, |response| response.index);
         match self.is_correct(request.node, until) && self.same_incarnation(request, until) {
@@ -346,7 +373,7 @@ impl<'h> History<'h> {
         }
     }
 
-    /// Returns the verdict on an obligation that lapses when `node` becomes Byzantine.
+    /// Returns the verdict on an obligation that is canceled when `node` becomes Byzantine.
     pub fn eventually_unless_byzantine(
         &self,
         node: NodeId,
@@ -359,16 +386,16 @@ impl<'h> History<'h> {
         }
     }
 
-    /// Checks `quiescent`: the system is idle in time after the last request or fault.
+    /// Checks `quiescent`: the system becomes idle by the deadline that follows the last request or fault.
     pub fn quiescent(&self) -> Verdict {
         let mut inputs = self
             .facts
             .iter()
-            .filter(|seen| !matches!(seen.fact, SeenFact::Indicated(..)));
+            .filter(|seen| !matches!(seen.fact, EncodedObservation::Indicated(..)));
         let since = inputs
             .next_back()
             .map_or(SimTime::ZERO, |seen| seen.moment.at);
-        let idle = self.end.quiet_since.map(|at| Point {
+        let idle = self.end.idle_since.map(|at| Point {
             index: END,
             at,
             node: NodeId(0),

@@ -2,13 +2,14 @@
 
 use super::history::{END, Verdict};
 
-/// The search is exponential in the number of operations that overlap, so it accepts no more than this.
+/// Maximum number of overlapping operations. The search is exponential in this number.
 const MAX_CONCURRENT: usize = 7;
 
 /// Checks whether some order of the operations respects real time and the sequential specification.
 ///
-/// An operation is the positions of its invocation and its response. One that ends at [`END`] is pending and may be left out.
-/// `apply` returns the state after an operation, or `None` if the operation's response is wrong in that state.
+/// Each operation is given as the positions of its invocation and its response. An operation that ends at [`END`] is
+/// pending and may be omitted. `apply` returns the state after an operation, or `None` if the operation's response is
+/// wrong in that state.
 pub fn check<S: PartialEq>(
     operations: &[(usize, usize)],
     initial: S,
@@ -26,7 +27,7 @@ pub fn check<S: PartialEq>(
     {
         return Verdict::Excluded;
     }
-    // All orders of one length, each reduced to the operations that it lacks and its final state.
+    // All valid orders of the current length, each represented by its remaining operations and its final state.
     let mut orders = vec![((0..operations.len()).collect::<Vec<_>>(), initial)];
     while !orders.is_empty() {
         let mut longer = Vec::new();

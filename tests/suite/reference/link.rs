@@ -1,9 +1,9 @@
 //! Point-to-point links (Cachin, Guerraoui and Rodrigues, 2.4).
 
-use scenarios::run::SeenFact;
+use scenarios::run::EncodedObservation;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Arrival, Group, Transmit};
-use sim_core::kernel::property::About;
+use sim_core::kernel::property::PropertyInfo;
 use sim_core::kernel::text::Text;
 
 use super::history::{Verdict::*, *};
@@ -20,11 +20,11 @@ struct Message {
 
 type Messages = [Event<Message>];
 
-pub fn check(h: &History, about: &About) -> Option<Verdict> {
+pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
     let (mut sends, mut deliveries) = (Vec::new(), Vec::new());
     for Event { point, value } in h.requests::<Transmit<Text>>() {
         for to in h.nodes() {
-            let is_neighbor = h.overlay.neighbours(point.node).any(|node| node == to);
+            let is_neighbor = h.overlay.neighbors(point.node).any(|node| node == to);
             let is_addressed = match value.to {
                 Group::One(node) => to == node,
                 Group::All => true,
@@ -57,10 +57,12 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
     let is_last = |s: &&Event<Message>| copies(&sends, s).last() == Some(&s.point);
     Some(match about.name {
         "fair_loss" => {
-            let repairs = h
-                .faults
-                .iter()
-                .filter(|(_, seen)| matches!(seen.fact, SeenFact::Healed | SeenFact::Recovered(_)));
+            let repairs = h.faults.iter().filter(|(_, seen)| {
+                matches!(
+                    seen.fact,
+                    EncodedObservation::Healed | EncodedObservation::Recovered(_)
+                )
+            });
             let repair = repairs.map(|(index, _)| *index).max();
             let since_repair = |events, s| {
                 copies(events, s)
@@ -80,7 +82,7 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
                 Holds
             } else if copies(&deliveries, s).iter().any(|d| d.at > deadline) {
                 Violated
-            } else if h.end.quiet_since.is_some() || h.covers(deadline) {
+            } else if h.end.idle_since.is_some() || h.covers(deadline) {
                 Holds
             } else {
                 Pending
@@ -155,7 +157,7 @@ fn fifo_delivery(h: &History, sends: &Messages, deliveries: &Messages) -> Verdic
             .iter()
             .find(|s| done.iter().all(|other| other < s) && (may_skip || **s == missing[0]));
         delivered.extend(in_order);
-        // A duplicate or an invented message has no position in the order.
+        // Duplicates and messages that were never sent have no position in the order.
         candidates.is_empty() || in_order.is_some()
     })
 }

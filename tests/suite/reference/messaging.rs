@@ -2,17 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use abstractions::messaging::Progress::{self, *};
-use abstractions::messaging::{Cluster, Demand, End, MessageId, Messaging, QUEUES_MAX};
+use abstractions::messaging::MessageEvent::{self, *};
+use abstractions::messaging::{
+    MAX_QUEUES, MessageId, Messaging, MessagingCluster, MessagingRequest, RemovalReason,
+};
 use sim_core::kernel::either::Either::{Left, Right};
 use sim_core::kernel::port::{Ind, Req};
-use sim_core::kernel::property::About;
+use sim_core::kernel::property::PropertyInfo;
 use sim_core::kernel::text::Text;
 
 use super::history::{Verdict::*, *};
 
-pub type Port = Cluster<Messaging>;
-type Events = [Event<Progress>];
+pub type Port = MessagingCluster<Messaging>;
+type Events = [Event<MessageEvent>];
 
 /// The processing of a message from a queue, or of a record from a log.
 struct Effect<'e> {
@@ -22,14 +24,14 @@ struct Effect<'e> {
     offset: u64,
 }
 
-fn flatten(indications: &[Event<Ind<Port>>]) -> Vec<Event<Progress>> {
+fn flatten(indications: &[Event<Ind<Port>>]) -> Vec<Event<MessageEvent>> {
     select(indications, |(Left(e) | Right(Left(e) | Right(e)))| {
         Some(e.clone())
     })
 }
 
-/// A producer publishes a message once, before anything else happens to it, and announces a change before it is committed or processed.
-/// A message that was rejected is not accepted later.
+/// Returns whether a history meets the preconditions. A producer publishes a message once, before any other event for
+/// that message, and announces a change before it is committed or processed. A rejected message is not accepted later.
 pub fn is_well_formed(h: &History) -> bool {
     let events = flatten(&h.untrusted_indications());
     events.iter().all(|e| {
@@ -51,16 +53,25 @@ Processed { id, .. } | Read { id, .. } | Ended { id, .. } | Routed { id, .. } =>
     })
 }
 
-pub fn check(h: &History, about: &About) -> Option<Verdict> {
+pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
     let events = flatten(&h.indications());
     let effects = select(&events, |event| match event {
-        Processed { id, key, place, .. } => Some(Effect {
+        Processed {
+            id,
+            key,
+            queue_position,
+            ..
+        } => Some(Effect {
             id: *id,
             key,
             partition: 0,
-            offset: *place,
+            offset: *queue_position,
         }),
-        Read { id, key, at } => Some(Effect {
+        Read {
+            id,
+            key,
+            position: at,
+        } => Some(Effect {
             id: *id,
             key,
             partition: at.partition,
@@ -68,7 +79,7 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
         }),
         _ => None,
     });
-    let reported = |progress: Progress| first(&events, |e| e.value == progress);
+    let reported = |progress: MessageEvent| first(&events, |e| e.value == progress);
     let is_first = |x: &&Event<Effect>| {
         before(&effects, x.index)
             .iter()
@@ -88,7 +99,7 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
         }),
         "no_duplicate_effect" => {
             let requests = select(&h.requests::<Req<Port>>(), |request| match request {
-                Left(Demand::Replay(replay)) => Some(*replay),
+                Left(MessagingRequest::Replay(replay)) => Some(*replay),
                 _ => None,
             });
             let may_repeat = |x: Point| {
@@ -109,7 +120,7 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
                         .filter(|y| y.value.id == id && (is_first(y) || !may_repeat(y.point)))
                         .count();
                     let published = reported(Published(id.in_queue(0)));
-                    let is_replay = |e: &&Event<Progress>| matches!(e.value, Replayed(replay) if replay.is_for(id.producer.group()));
+                    let is_replay = |e: &&Event<MessageEvent>| matches!(e.value, Replayed(replay) if replay.applies_to(id.producer.group()));
                     let started = earlier
                         .iter()
                         .filter(is_replay)
@@ -118,7 +129,7 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
                     // A broker may crash after it has started a replay and before it reports that.
                     let unreported = before(&requests, x.index).iter().filter(|r| {
                         let identical = points(&requests, |other| other.value == r.value);
-                        r.value.is_for(id.producer.group())
+                        r.value.applies_to(id.producer.group())
                             && response(
                                 r.point,
                                 &identical,
@@ -132,7 +143,7 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
         }
         "key_order" => {
             let stream = |x: &Effect| (x.id.producer.node, x.id.producer.queue, x.key.clone());
-            let position = |x: &Effect| (x.id.producer.incarnation, x.id.number);
+            let position = |x: &Effect| (x.id.producer.incarnation, x.id.seq);
             let firsts = firsts();
             always(&firsts, |x| {
                 firsts.iter().all(|y| {
@@ -150,7 +161,7 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
                     .iter()
                     .filter(|y| y.index < x.index && partition(&y.value) == partition(&x.value));
                 let offsets: Vec<u64> = earlier.map(|y| y.value.offset).collect();
-                // An offset that is used again shows that the log was truncated there.
+                // A reused offset shows that the log was truncated at that offset.
                 offsets.contains(&x.value.offset)
                     || offsets.last().is_none_or(|last| *last < x.value.offset)
             })
@@ -210,7 +221,7 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
                         return Holds;
                     };
                     all(
-                        groups.iter().filter(|group| replay.is_for(**group)),
+                        groups.iter().filter(|group| replay.applies_to(**group)),
                         |group| {
                             h.eventually_unless_byzantine(
                                 e.node,
@@ -234,16 +245,19 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
     })
 }
 
-/// Returns when the fate of a copy became known that entered its queue at position `entered`.
+/// Returns the point at which a copy was settled, given that it entered its queue at position `entered`.
 fn settled(events: &Events, copy: MessageId, entered: usize) -> Option<Point> {
     let direct = first(events, |e| match e.value {
         Processed { id, .. } | Read { id, .. } => id == copy,
-        Ended { id, why, .. } => {
-            id == copy && e.index > entered && !matches!(why, End::Deleted | End::Replaced)
+        Ended { id, reason, .. } => {
+            id == copy
+                && e.index > entered
+                && !matches!(reason, RemovalReason::Deleted | RemovalReason::Replaced)
         }
         _ => false,
     });
-    // `Routed` moves the copy that it names. If it names the message, it moves every copy that is in none of its queues.
+    // `Routed` moves the copy that it names. If it names the message itself, it moves every copy that is not in one of
+    // the target queues.
     let route = events
         .iter()
         .filter(|e| e.index > entered)
@@ -280,15 +294,15 @@ fn groups(events: &Events) -> Option<Vec<u8>> {
         return Some(vec![0]);
     };
     let is_fixed = routes.iter().all(|other| other.value == route.value)
-        && route.value.iter().all(|queue| *queue > QUEUES_MAX)
+        && route.value.iter().all(|queue| *queue > MAX_QUEUES)
         && !before(events, route.index)
             .iter()
             .any(|e| matches!(e.value, Accepted(_) | Counted { .. }));
-    is_fixed.then(|| route.value.iter().map(|queue| queue - QUEUES_MAX).collect())
+    is_fixed.then(|| route.value.iter().map(|queue| queue - MAX_QUEUES).collect())
 }
 
 /// Returns the takeover with the greatest number before a position.
-fn takeover(events: &Events, index: usize) -> Option<&Event<Progress>> {
+fn takeover(events: &Events, index: usize) -> Option<&Event<MessageEvent>> {
     before(events, index)
         .iter()
         .filter(|e| matches!(e.value, TookOver(_)))
@@ -320,7 +334,9 @@ fn exact_counts(h: &History, events: &Events) -> Verdict {
         return Excluded;
     };
     let requests = select(&h.requests::<Req<Port>>(), |request| match request {
-        Left(Demand::Publish(publish) | Demand::Change(publish)) => Some(publish.key.clone()),
+        Left(MessagingRequest::Publish(publish) | MessagingRequest::Change(publish)) => {
+            Some(publish.key.clone())
+        }
         _ => None,
     });
     // The first `Published` after a request names its record.
@@ -351,7 +367,7 @@ fn exact_counts(h: &History, events: &Events) -> Verdict {
     all(groups, |group| {
         all(&keys, |key| {
             let records = || records.iter().filter(|record| record.0 == *key);
-            let is_exact_after = |e: &Event<Progress>| {
+            let is_exact_after = |e: &Event<MessageEvent>| {
                 let since = takeover(events, e.index + 1).map(|takeover| takeover.point);
                 let current = before(&counts, e.index + 1)
                     .iter()

@@ -41,27 +41,28 @@ use abstractions::replicated_log::ReplicatedLog;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use scenarios::format::{FaultFamily, Overrides, Scenario, Sources, read};
-use scenarios::run::{Seen, SeenFact, record_history};
-use scenarios::search::{Chaos, Hunt, Surroundings};
-use scenarios::stage::{Asked, Watched, Whom};
+use scenarios::run::{EncodedObservation, RecordedObservation, record_history};
+use scenarios::search::{Chaos, ScenarioLoader, Search};
+use scenarios::stage::{NodeScope, RequestedProperty, Watched};
 use shipped::shipped;
 use sim_core::kernel::port::{Ind, Net, Port, Req};
-use sim_core::kernel::property::{About, Disruptions, End, Finding, Kind};
+use sim_core::kernel::property::{CheckResult, Disruptions, PropertyInfo, PropertyKind, RunEnd};
 use sim_core::kernel::text::Text;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 use sim_core::kernel::wire;
 
 use crate::golden::files;
 use history::{History, Verdict};
 use mutation::{Diff, Side, below};
 
-/// The reference checks are polynomial, so longer histories are truncated.
+/// Maximum number of observations in a history. The reference checks take polynomial time, so longer histories are
+/// truncated.
 const MAX_FACTS: usize = 150;
 const MAX_NODES: u32 = 10;
 const MAX_EVENTS: u64 = 2_500;
 
-/// Returns the verdict on a property, or `None` if it has no reference check.
-type Check = fn(&History, &About) -> Option<Verdict>;
+/// A function that returns the verdict on a property, or `None` if the property has no reference check.
+type Check = fn(&History, &PropertyInfo) -> Option<Verdict>;
 
 /// The reference checks of one port.
 struct Reference {
@@ -69,19 +70,20 @@ struct Reference {
     /// The name or number of a property that no later port in [`REFERENCES`] has.
     marker: &'static str,
     check: Check,
-    /// The precondition of all its properties. Every recorded history must meet it; mutations that do not are skipped.
+    /// The precondition of all properties of the port. Every recorded history must meet it. Mutations that do not are
+    /// skipped.
     is_well_formed: fn(&History) -> bool,
-    /// Formats a fact. Returns `None` if its bytes are not valid for the port.
-    format: fn(&SeenFact) -> Option<String>,
+    /// Formats an observation. Returns `None` if its bytes are not valid for the port.
+    format: fn(&EncodedObservation) -> Option<String>,
 }
 
 const fn reference<P: Port>(port: &'static str, marker: &'static str, check: Check) -> Reference {
-    let format = |fact: &SeenFact| {
+    let format = |fact: &EncodedObservation| {
         Some(match fact {
-            SeenFact::Requested(node, bytes) => {
+            EncodedObservation::Requested(node, bytes) => {
                 format!("{node} <- {}", wire::decode::<Req<P>>(bytes)?)
             }
-            SeenFact::Indicated(node, bytes) => {
+            EncodedObservation::Indicated(node, bytes) => {
                 let indication =
                     wire::decode::<Ind<P>>(bytes).filter(|value| wire::encode(value) == *bytes)?;
                 format!("{node} -> {indication:?}")
@@ -126,17 +128,17 @@ const REFERENCES: &[Reference] = &[
     reference::<rpc::Port>("rpc", "honest_outcome", rpc::check).assuming(rpc::is_well_formed),
     reference::<messaging::Port>("messaging", "no_lost_message", messaging::check)
         .assuming(messaging::is_well_formed),
-    reference::<abstractions::publish_subscribe::Cluster>(
+    reference::<abstractions::publish_subscribe::PubSubCluster>(
         "pubsub",
         "no_unwanted_notice",
         publish_subscribe::check,
     )
     .assuming(publish_subscribe::is_well_formed),
-    reference::<abstractions::saga::Cluster>("saga", "all_or_nothing", saga::check)
+    reference::<abstractions::saga::SagaCluster>("saga", "all_or_nothing", saga::check)
         .assuming(saga::is_well_formed),
 ];
 
-fn reference_for(properties: &[About]) -> &'static Reference {
+fn reference_for(properties: &[PropertyInfo]) -> &'static Reference {
     let has = |marker| {
         properties
             .iter()
@@ -147,32 +149,37 @@ fn reference_for(properties: &[About]) -> &'static Reference {
 }
 
 /// Returns the port, name and definition of a property. All ports share `quiescent`.
-fn key(reference: &Reference, about: &About) -> [&'static str; 3] {
+fn key(reference: &Reference, about: &PropertyInfo) -> [&'static str; 3] {
     let port = if about.name == "quiescent" {
         "any"
     } else {
         reference.port
     };
-    [port, about.name, about.meaning]
+    [port, about.name, about.description]
 }
 
 /// A history to check, with the scenario that produced it.
 struct Case<'c> {
     scenario: &'c Scenario,
     reference: &'static Reference,
-    end: End,
+    end: RunEnd,
 }
 
 impl Case<'_> {
-    fn is_well_formed(&self, facts: &[Seen]) -> bool {
+    fn is_well_formed(&self, facts: &[RecordedObservation]) -> bool {
         (self.reference.is_well_formed)(&History::new(
             facts,
             &self.scenario.overlay,
             &self.end,
-            Span::ZERO,
+            SimDuration::ZERO,
         ))
     }
-    fn offline(&self, facts: &[Seen], about: &About, within: Span) -> Verdict {
+    fn offline(
+        &self,
+        facts: &[RecordedObservation],
+        about: &PropertyInfo,
+        within: SimDuration,
+    ) -> Verdict {
         let history = History::new(facts, &self.scenario.overlay, &self.end, within);
         match about.name {
             "quiescent" => history.quiescent(),
@@ -182,13 +189,18 @@ impl Case<'_> {
         }
     }
 
-    /// Returns `None` if the checker panics.
-    fn online(&self, facts: &[Seen], about: &About, within: Span) -> Option<Finding> {
+    /// Runs the online checker. Returns `None` if it panics.
+    fn online(
+        &self,
+        facts: &[RecordedObservation],
+        about: &PropertyInfo,
+        within: SimDuration,
+    ) -> Option<CheckResult> {
         let watched = Watched {
-            properties: vec![Asked {
+            properties: vec![RequestedProperty {
                 name: about.name.to_owned(),
                 within,
-                whom: Whom::All,
+                whom: NodeScope::All,
             }],
             metrics: Vec::new(),
             levels: false,
@@ -199,15 +211,20 @@ impl Case<'_> {
         let check = || {
             self.scenario
                 .protocol
-                .judge(&watched, facts, &self.end)
+                .check(&watched, facts, &self.end)
                 .remove(0)
-                .finding
+                .result
         };
         catch_unwind(AssertUnwindSafe(check)).ok()
     }
 
     /// Returns the reference verdict and the online verdict.
-    fn verdicts(&self, facts: &[Seen], about: &About, within: Span) -> (Verdict, Option<Verdict>) {
+    fn verdicts(
+        &self,
+        facts: &[RecordedObservation],
+        about: &PropertyInfo,
+        within: SimDuration,
+    ) -> (Verdict, Option<Verdict>) {
         let offline = self.offline(facts, about, within);
         if offline == Verdict::Excluded {
             return (offline, Some(offline));
@@ -215,15 +232,17 @@ impl Case<'_> {
         let online = self
             .online(facts, about, within)
             .map(|finding| match finding {
-                Finding::Violated(_) => Verdict::Violated,
-                Finding::Pending(_) => Verdict::Pending,
-                Finding::Held(_) | Finding::NotExercised | Finding::Measured(_) => Verdict::Holds,
+                CheckResult::Violated(_) => Verdict::Violated,
+                CheckResult::Pending(_) => Verdict::Pending,
+                CheckResult::Held(_) | CheckResult::NotExercised | CheckResult::Measured(_) => {
+                    Verdict::Holds
+                }
             });
         (offline, online)
     }
 
     /// Shrinks a history on which the verdicts differ, and formats it.
-    fn report(&self, mut diff: Diff, about: &About, within: Span) -> String {
+    fn report(&self, mut diff: Diff, about: &PropertyInfo, within: SimDuration) -> String {
         let verdicts = |diff: &Diff| {
             [Side::Original, Side::Mutant]
                 .map(|side| self.verdicts(&diff.facts(side), about, within))
@@ -242,19 +261,17 @@ impl Case<'_> {
                 }
             }
         }
-        let End {
-            at, quiet_since, ..
-        } = self.end;
+        let RunEnd { at, idle_since, .. } = self.end;
         let mut report = format!(
-            "{}, seed {}, within {within:?}, ends at {at}, idle since {quiet_since:?}\n  online: {:?}\n",
+            "{}, seed {}, within {within:?}, ends at {at}, idle since {idle_since:?}\n  online: {:?}\n",
             self.scenario.name,
             self.scenario.seed,
             self.online(&diff.facts(Side::Mutant), about, within),
         );
         for (side, seen) in &diff.0 {
-            let fact = (self.reference.format)(&seen.fact).expect("the fact is valid");
+            let fact = (self.reference.format)(&seen.fact).expect("the observation is valid");
             writeln!(report, "  {} {} {fact}", side.sign(), seen.moment.at)
-                .expect("a string can grow");
+                .expect("writing to a string cannot fail");
         }
         report
     }
@@ -267,7 +284,7 @@ struct Comparison {
     mutations: u64,
     /// The names of the state invariants, which do not observe a port.
     invariants: BTreeSet<&'static str>,
-    /// How often both checkers reached each verdict, by property.
+    /// The number of times that both checkers reached each verdict, by property.
     agreements: BTreeMap<[&'static str; 3], BTreeMap<Verdict, u64>>,
     /// The number of disagreements and the first example, by property and pair of verdicts.
     disagreements: BTreeMap<String, (u64, String)>,
@@ -286,7 +303,7 @@ impl Comparison {
         if facts.len() > MAX_FACTS {
             truncate(&mut facts, &mut end);
         }
-        // The initial period of instability is reported along with the first fact, so an empty history lacks it.
+        // The initial period of instability is reported with the first observation, so an empty history lacks it.
         if facts.is_empty() {
             return;
         }
@@ -307,8 +324,8 @@ impl Comparison {
         let original = Diff::unchanged(&facts);
         self.compare(&case, &original, &properties, rng);
         for _ in 0..mutations {
-            let last = case.end.quiet_since.unwrap_or(case.end.at);
-            let is_valid = |fact: &SeenFact| (case.reference.format)(fact).is_some();
+            let last = case.end.idle_since.unwrap_or(case.end.at);
+            let is_valid = |fact: &EncodedObservation| (case.reference.format)(fact).is_some();
             let faulty = (below(4, rng) == 0)
                 .then(|| original.with_fault(scenario.nodes, rng))
                 .flatten();
@@ -322,23 +339,30 @@ impl Comparison {
         }
     }
 
-    fn compare(&mut self, case: &Case, diff: &Diff, properties: &[About], rng: &mut ChaCha8Rng) {
+    fn compare(
+        &mut self,
+        case: &Case,
+        diff: &Diff,
+        properties: &[PropertyInfo],
+        rng: &mut ChaCha8Rng,
+    ) {
         let facts = diff.facts(Side::Mutant);
-        // The distance between two facts puts deadlines exactly on the boundary. The longest bound never expires.
+        // Using the time between two observations as the bound puts deadlines exactly on an observation. The longest
+        // bound never expires.
         let mut time = || {
             facts
                 .get(below(facts.len().max(1), rng))
                 .map_or(0, |seen| seen.moment.at.as_nanos())
         };
         let mut bounds = vec![
-            Span::from_nanos(time().abs_diff(time())),
-            Span::from_nanos(time() / 4),
-            Span::from_secs(1_000_000),
+            SimDuration::from_nanos(time().abs_diff(time())),
+            SimDuration::from_nanos(time() / 4),
+            SimDuration::from_secs(1_000_000),
         ];
         bounds.remove(below(bounds.len(), rng));
         for about in properties {
-            let bounds = if about.kind == Kind::Safety {
-                &[Span::ZERO]
+            let bounds = if about.kind == PropertyKind::Safety {
+                &[SimDuration::ZERO]
             } else {
                 &bounds[..]
             };
@@ -364,7 +388,8 @@ impl Comparison {
     fn assert_complete(&self) {
         let mut problems = String::new();
         for (class, (count, example)) in &self.disagreements {
-            writeln!(problems, "{class} ({count} times)\n  {example}").expect("a string can grow");
+            writeln!(problems, "{class} ({count} times)\n  {example}")
+                .expect("writing to a string cannot fail");
         }
         let mut required = BTreeSet::new();
         for entry in shipped().entries() {
@@ -383,7 +408,7 @@ impl Comparison {
                 || 3 * excluded > counts.values().sum()
             {
                 writeln!(problems, "{key:?} is not exercised enough: {counts:?}")
-                    .expect("a string can grow");
+                    .expect("writing to a string cannot fail");
             }
         }
         let total = |verdict| {
@@ -410,25 +435,30 @@ impl Comparison {
     }
 }
 
-/// Cuts a history off at [`MAX_FACTS`], as if the run had exhausted its event budget there.
-fn truncate(facts: &mut Vec<Seen>, end: &mut End) {
+/// Truncates a history to [`MAX_OBSERVATIONS`], as if the run had reached its event limit there.
+fn truncate(facts: &mut Vec<RecordedObservation>, end: &mut RunEnd) {
     facts.truncate(MAX_FACTS);
-    // The facts that describe one fault belong together.
+    // Do not split the observations that describe one fault.
     while facts
-        .pop_if(|seen| !matches!(seen.fact, SeenFact::Requested(..) | SeenFact::Indicated(..)))
+        .pop_if(|seen| {
+            !matches!(
+                seen.fact,
+                EncodedObservation::Requested(..) | EncodedObservation::Indicated(..)
+            )
+        })
         .is_some()
     {}
     let mut disruptions = Disruptions::new();
     for seen in facts.iter() {
-        if let SeenFact::Disrupted(until) = seen.fact {
+        if let EncodedObservation::Disrupted(until) = seen.fact {
             disruptions.add(seen.moment.at, until);
         }
     }
     let at = facts.last().map(|seen| seen.moment.at).unwrap_or_default();
-    *end = End {
+    *end = RunEnd {
         at,
         complete: false,
-        quiet_since: None,
+        idle_since: None,
         within: end.within,
         disruptions,
     };
@@ -459,7 +489,7 @@ fn small_scenarios(sources: &mut Sources, path: &Path) -> Vec<Scenario> {
     let scenarios = readings.into_iter().chain([plain]).map(|reading| {
         reading
             .scenario
-            .unwrap_or_else(|| panic!("{path:?}: {:?}", reading.problems))
+            .unwrap_or_else(|| panic!("{path:?}: {:?}", reading.diagnostics))
     });
     scenarios
         .filter(|scenario| scenario.nodes <= MAX_NODES)
@@ -475,16 +505,16 @@ fn compare_checkers(mutations: u32, seeds: fn(&Scenario) -> u64) {
         for scenario in small_scenarios(&mut sources, path) {
             comparison.invariants.extend(scenario.protocol.invariants());
             let chaos = Chaos::of(&scenario, &FaultFamily::ALL.map(|(_, family)| family), None);
-            let surroundings = Surroundings {
+            let loader = ScenarioLoader {
                 sources: &sources,
                 path: path.to_str().expect("the path is UTF-8"),
                 registry: shipped().entries(),
             };
-            let hunt = Hunt {
-                surroundings,
+            let hunt = Search {
+                loader,
                 scenario: &scenario,
                 chaos: Some(&chaos),
-                asked: &[],
+                requested: &[],
             };
             for faulty in (1..=seeds(&scenario)).filter_map(|seed| hunt.scenario(seed)) {
                 comparison.add_run(faulty, mutations);

@@ -2,27 +2,27 @@
 
 use std::collections::BTreeSet;
 
-use abstractions::multicast::{Cast, Deliver};
-use scenarios::run::SeenFact;
+use abstractions::multicast::{Broadcast, Deliver};
+use scenarios::run::EncodedObservation;
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::About;
+use sim_core::kernel::property::PropertyInfo;
 use sim_core::kernel::text::Text;
 
 use super::history::{Verdict::*, *};
 
 type Message = Deliver<Text>;
 
-pub fn check(h: &History, about: &About) -> Option<Verdict> {
+pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
     check_deliveries(h, about, &h.indications())
 }
 
 pub fn check_deliveries(
     h: &History,
-    about: &About,
+    about: &PropertyInfo,
     deliveries: &[Event<Message>],
 ) -> Option<Verdict> {
     let casts = h
-        .requests::<Cast<Text>>()
+        .requests::<Broadcast<Text>>()
         .into_iter()
         .map(|Event { point, value }| Event {
             point,
@@ -37,7 +37,8 @@ pub fn check_deliveries(
     let deliveries_of = |m: &Message, node| {
         h.without_replays(&points(deliveries, |d| d.node == node && d.value == *m))
     };
-    // The k-th delivery of a message belongs to its k-th cast. A node that joined may have skipped the casts from before.
+    // The k-th delivery of a message belongs to its k-th broadcast. A node that joined late may have missed earlier
+    // broadcasts.
     let kth_delivery = |m: &Message, k: usize, node| {
         let (casts, deliveries) = (casts_of(m), deliveries_of(m, node));
         let first_as_member = casts
@@ -67,7 +68,7 @@ pub fn check_deliveries(
                 .filter(|other| other.index < c.index)
                 .count();
             let required = h.nodes().into_iter().filter(|node| {
-                (*node == c.node || about.meaning.contains("every correct process"))
+                (*node == c.node || about.description.contains("every correct process"))
                     && h.is_correct_since(c.node, c.index)
                     && h.is_correct_since(*node, c.index)
             });
@@ -118,7 +119,7 @@ pub fn check_deliveries(
         }),
         "totality" => {
             let is_member = |node: &NodeId| {
-                h.is_correct(*node, END) && h.last(SeenFact::Away, *node, END).is_none()
+                h.is_correct(*node, END) && h.last(EncodedObservation::Away, *node, END).is_none()
             };
             let origins: BTreeSet<NodeId> = deliveries.iter().map(|d| d.value.origin).collect();
             all(origins, |origin| {
@@ -163,7 +164,7 @@ pub fn check_deliveries(
     })
 }
 
-/// `deliveries[cast][node]` is the delivery of a cast at a node.
+/// Checks an ordering property. `deliveries[broadcast][node]` is the delivery of a broadcast at a node.
 fn order(
     h: &History,
     name: &str,
@@ -172,7 +173,7 @@ fn order(
 ) -> Verdict {
     let pairs = (0..casts.len()).flat_map(|later| (0..later).map(move |earlier| (earlier, later)));
     let has_order = |node, index| {
-        h.last(SeenFact::Recovered, node, index).is_none() && !h.is_byzantine(node, index)
+        h.last(EncodedObservation::Recovered, node, index).is_none() && !h.is_byzantine(node, index)
     };
     always(pairs, |(earlier, later)| {
         let by_node = deliveries[earlier].iter().zip(&deliveries[later]);

@@ -2,11 +2,11 @@
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::Rng;
-use scenarios::run::{Seen, SeenFact};
+use scenarios::run::{EncodedObservation, RecordedObservation};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimTime;
 
-/// The histories that contain a fact.
+/// The histories in which an observation occurs.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Side {
     Both,
@@ -26,23 +26,26 @@ impl Side {
 
 /// A recorded history and its mutant, merged.
 #[derive(Clone)]
-pub struct Diff(pub Vec<(Side, Seen)>);
+pub struct Diff(pub Vec<(Side, RecordedObservation)>);
 
 /// Returns a random integer less than `bound`.
 pub fn below(bound: usize, rng: &mut ChaCha8Rng) -> usize {
     rng.next_u32() as usize % bound
 }
 
-/// Returns whether shrinking may remove a fact without making the fault facts inconsistent.
-pub fn is_removable(fact: &SeenFact) -> bool {
+/// Returns whether shrinking may remove an observation without making the fault observations inconsistent.
+pub fn is_removable(fact: &EncodedObservation) -> bool {
     !matches!(
         fact,
-        SeenFact::Away(_) | SeenFact::Crashed(_) | SeenFact::Recovered(_) | SeenFact::Disrupted(_)
+        EncodedObservation::Away(_)
+            | EncodedObservation::Crashed(_)
+            | EncodedObservation::Recovered(_)
+            | EncodedObservation::Disrupted(_)
     )
 }
 
 impl Diff {
-    pub fn unchanged(facts: &[Seen]) -> Diff {
+    pub fn unchanged(facts: &[RecordedObservation]) -> Diff {
         Diff(
             facts
                 .iter()
@@ -52,12 +55,12 @@ impl Diff {
     }
 
     /// Returns one of the two histories, with consecutive event numbers.
-    pub fn facts(&self, side: Side) -> Vec<Seen> {
+    pub fn facts(&self, side: Side) -> Vec<RecordedObservation> {
         let facts = self
             .0
             .iter()
             .filter(|(of, _)| *of == Side::Both || *of == side);
-        let mut facts: Vec<Seen> = facts.map(|(_, seen)| seen.clone()).collect();
+        let mut facts: Vec<RecordedObservation> = facts.map(|(_, seen)| seen.clone()).collect();
         for (seen, event) in facts.iter_mut().zip(1..) {
             seen.moment.event = event;
         }
@@ -67,19 +70,20 @@ impl Diff {
     /// Makes a random node Byzantine or omission-faulty from a random position on. Few protocols tolerate these faults, so few
     /// recorded histories contain them.
     pub fn with_fault(&self, nodes: u32, rng: &mut ChaCha8Rng) -> Option<Diff> {
-        let fact =
-            [SeenFact::Failed, SeenFact::Omitted][below(2, rng)](NodeId(rng.next_u32() % nodes));
+        let fact = [EncodedObservation::Failed, EncodedObservation::Omitted][below(2, rng)](
+            NodeId(rng.next_u32() % nodes),
+        );
         let position = below(self.0.len(), rng);
         let (_, next) = &self.0[position];
-        // Nothing comes between `Away` and `Crashed`, and a node has each of these faults once.
-        let is_possible = !matches!(next.fact, SeenFact::Crashed(_))
+        // No observation may come between `Away` and `Crashed`, and a node has each of these faults at most once.
+        let is_possible = !matches!(next.fact, EncodedObservation::Crashed(_))
             && self.0.iter().all(|(_, seen)| seen.fact != fact);
         let mut diff = self.clone();
         diff.0.insert(
             position,
             (
                 Side::Both,
-                Seen {
+                RecordedObservation {
                     moment: next.moment,
                     fact,
                 },
@@ -88,14 +92,14 @@ impl Diff {
         is_possible.then_some(diff)
     }
 
-    /// Drops, duplicates, reorders,delays or alters a random indication. Nothing is delayed beyond `last`.
+    /// Drops, duplicates, reorders, delays or alters a random indication. Nothing is delayed beyond `last`.
     ///
     /// Returns `None` if the simulator could not have recorded the result: the bytes are invalid, or the node is down.
     pub fn mutate(
         &self,
         nodes: u32,
         last: SimTime,
-        is_valid: &dyn Fn(&SeenFact) -> bool,
+        is_valid: &dyn Fn(&EncodedObservation) -> bool,
         rng: &mut ChaCha8Rng,
     ) -> Option<Diff> {
         let indications =
@@ -103,7 +107,7 @@ impl Diff {
                 .iter()
                 .enumerate()
                 .filter_map(|(index, (_, seen))| match &seen.fact {
-                    SeenFact::Indicated(node, bytes) => Some((index, *node, bytes)),
+                    EncodedObservation::Indicated(node, bytes) => Some((index, *node, bytes)),
                     _ => None,
                 });
         let indications: Vec<_> = indications.collect();
@@ -144,17 +148,23 @@ impl Diff {
             .iter()
             .rev()
             .find_map(|(_, seen)| match seen.fact {
-                SeenFact::Crashed(other) | SeenFact::Away(other) if other == node => Some(false),
-                SeenFact::Recovered(other) if other == node => Some(true),
+                EncodedObservation::Crashed(other) | EncodedObservation::Away(other)
+                    if other == node =>
+                {
+                    Some(false)
+                }
+                EncodedObservation::Recovered(other) if other == node => Some(true),
                 _ => None,
             });
-        let splits_fault = matches!(self.0[position - 1].1.fact, SeenFact::Away(_));
-        let fact = SeenFact::Indicated(node, bytes);
+        let splits_fault = matches!(self.0[position - 1].1.fact, EncodedObservation::Away(_));
+        let fact = EncodedObservation::Indicated(node, bytes);
         if last_change == Some(false) || splits_fault || !is_valid(&fact) {
             return None;
         }
-        diff.0
-            .insert(position, (Side::Mutant, Seen { moment, fact }));
+        diff.0.insert(
+            position,
+            (Side::Mutant, RecordedObservation { moment, fact }),
+        );
         Some(diff)
     }
 }

@@ -1,9 +1,9 @@
 //! Publish and subscribe.
 
-use abstractions::publish_subscribe::{Cluster, Demand, Notice, Pattern};
+use abstractions::publish_subscribe::{Indication, PubSubCluster, Request, TopicFilter};
 use sim_core::kernel::either::{Either, Never};
 use sim_core::kernel::port::{Ind, Req};
-use sim_core::kernel::property::About;
+use sim_core::kernel::property::PropertyInfo;
 
 use super::history::{Verdict::*, *};
 
@@ -12,43 +12,44 @@ fn client_side<T: Clone>(value: &Either<T, Never>) -> Option<T> {
     Some(value)
 }
 
-/// An event is published once, by its producer, before anything else happens to it.
+/// Returns whether each event is published once, by its producer, before any other indication refers to it.
 pub fn is_well_formed(h: &History) -> bool {
-    let notices = select(&h.indications::<Ind<Cluster>>(), client_side);
+    let notices = select(&h.indications::<Ind<PubSubCluster>>(), client_side);
     notices.iter().all(|e| {
         let is_published = |event| {
             before(&notices, e.index)
                 .iter()
-                .any(|p| matches!(p.value, Notice::Published { id, .. } if id == event))
+                .any(|p| matches!(p.value, Indication::Published { id, .. } if id == event))
         };
         match e.value {
-            Notice::Published { id, .. } => id.producer.node == e.node && !is_published(id),
-            Notice::Accepted(id)
-            | Notice::Refused(id)
-            | Notice::Notified { id, .. }
-            | Notice::Missed { id, .. } => is_published(id),
+            Indication::Published { id, .. } => id.producer.node == e.node && !is_published(id),
+            Indication::Accepted(id)
+            | Indication::Refused(id)
+            | Indication::Notified { id, .. }
+            | Indication::Missed { id, .. } => is_published(id),
             _ => true,
         }
     })
 }
 
-pub fn check(h: &History, about: &About) -> Option<Verdict> {
-    let requests = select(&h.requests::<Req<Cluster>>(), client_side);
-    let notices = select(&h.indications::<Ind<Cluster>>(), client_side);
+pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
+    let requests = select(&h.requests::<Req<PubSubCluster>>(), client_side);
+    let notices = select(&h.indications::<Ind<PubSubCluster>>(), client_side);
     let notifications = select(&notices, |notice| match notice {
-        Notice::Notified { id, topic } => Some((*id, topic)),
+        Indication::Notified { id, topic } => Some((*id, topic)),
         _ => None,
     });
     let unsubscribes = select(&requests, |request| match request {
-        Demand::Unsubscribe(pattern) => Some(pattern),
+        Request::Unsubscribe(pattern) => Some(pattern),
         _ => None,
     });
-    // A confirmation is stale if it arrives while a request to unsubscribe is unanswered.
-    let is_stale = |s: Point, pattern: &Pattern| {
+    // A confirmation is stale if it arrives while an unsubscribe request is pending.
+    let is_stale = |s: Point, pattern: &TopicFilter| {
         let is_own = |p: Point| p.node == s.node && p < s && h.same_incarnation(p, s.index);
         let asked = points(&unsubscribes, |u| is_own(u.point) && u.value == pattern);
         let answered = points(&notices, |e| {
-            is_own(e.point) && matches!(&e.value, Notice::Unsubscribed(other) if other == pattern)
+            is_own(e.point)
+                && matches!(&e.value, Indication::Unsubscribed(other) if other == pattern)
         });
         asked
             .iter()
@@ -59,7 +60,7 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
             .iter()
             .filter(|s| s.node == node)
             .any(|s| {
-                let Notice::Subscribed(pattern) = &s.value else {
+                let Indication::Subscribed(pattern) = &s.value else {
                     return false;
                 };
                 let mut later = before(&unsubscribes, index)
@@ -72,7 +73,7 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
     };
     Some(match about.name {
         "every_subscriber_notified" | "every_miss_told" => all(&notices, |event| {
-            let Notice::Published { id, topic } = &event.value else {
+            let Indication::Published { id, topic } = &event.value else {
                 return Holds;
             };
             let may_miss = about.name == "every_miss_told";
@@ -82,8 +83,8 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
                     .filter(|node| is_subscribed(*node, topic, event.index)),
                 |node| {
                     let done = first(&notices, |e| match &e.value {
-                        Notice::Notified { id: other, .. } => e.node == node && other == id,
-                        Notice::Missed {
+                        Indication::Notified { id: other, .. } => e.node == node && other == id,
+                        Indication::Missed {
                             id: other,
                             node: missed,
                         } => may_miss && (other, *missed) == (id, node),
@@ -91,9 +92,9 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
                     });
                     let until = done.map_or(END, |done| done.index);
                     let reported = |notice| first(before(&notices, until), |e| e.value == notice);
-                    let accepted =
-                        reported(Notice::Accepted(*id)).map_or(until, |accepted| accepted.index);
-                    let is_waived = reported(Notice::Refused(*id)).is_some()
+                    let accepted = reported(Indication::Accepted(*id))
+                        .map_or(until, |accepted| accepted.index);
+                    let is_waived = reported(Indication::Refused(*id)).is_some()
                         || !h.same_incarnation(event.point, accepted)
                         || h.is_byzantine(event.node, accepted)
                         || h.is_byzantine(node, until)
@@ -122,8 +123,8 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
                 .iter()
                 .filter(|r| r.node == n.node)
                 .any(|r| match &r.value {
-                    Demand::Subscribe(pattern) => pattern.matches(n.value.1),
-                    Demand::Watch(watch) => watch.pattern.matches(n.value.1),
+                    Request::Subscribe(pattern) => pattern.matches(n.value.1),
+                    Request::Watch(watch) => watch.pattern.matches(n.value.1),
                     _ => false,
                 })
         }),

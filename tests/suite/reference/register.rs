@@ -1,7 +1,7 @@
 //! Registers (Lamport 1986; Cachin, Guerraoui and Rodrigues, chapter 4).
 
-use abstractions::register::{Operation, Reply};
-use sim_core::kernel::property::About;
+use abstractions::register::{RegisterOperation, Reply};
+use sim_core::kernel::property::PropertyInfo;
 use sim_core::kernel::text::Text;
 
 use super::history::{Verdict::*, *};
@@ -22,17 +22,17 @@ impl Call {
     }
 }
 
-/// Pairs requests with responses. Each incarnation answers identical requests in order.
+/// Pairs requests with responses. Each incarnation responds to identical requests in order.
 fn calls(h: &History, replies: &[Event<Reply<Text>>]) -> Vec<Call> {
-    let requests = h.requests::<Operation<Text>>();
-    let call = |r: &Event<Operation<Text>>| {
-        let is_write = r.value != Operation::Read;
+    let requests = h.requests::<RegisterOperation<Text>>();
+    let call = |r: &Event<RegisterOperation<Text>>| {
+        let is_write = r.value != RegisterOperation::Read;
         let is_own = |p: Point| p.node == r.node && h.same_incarnation(p, r.index);
         let similar = points(&requests, |e| is_own(e.point) && e.value == r.value);
         let responses = points(replies, |e| {
             is_own(e.point)
                 && match &e.value {
-                    Reply::Wrote(value) => r.value == Operation::Write(value.clone()),
+                    Reply::Wrote(value) => r.value == RegisterOperation::Write(value.clone()),
                     Reply::Value(_) => !is_write,
                     Reply::Changed(_) => false,
                 }
@@ -45,7 +45,7 @@ fn calls(h: &History, replies: &[Event<Reply<Text>>]) -> Vec<Call> {
                 .find(|e| Some(e.point) == end)
                 .map(|e| &e.value),
         ) {
-            (Operation::Write(value), _) => vec![value.clone()],
+            (RegisterOperation::Write(value), _) => vec![value.clone()],
             (_, Some(Reply::Value(content))) => content.clone(),
             _ => vec![],
         };
@@ -59,7 +59,7 @@ fn calls(h: &History, replies: &[Event<Reply<Text>>]) -> Vec<Call> {
     requests.iter().map(call).collect()
 }
 
-pub fn check(h: &History, about: &About) -> Option<Verdict> {
+pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
     let replies = h.indications::<Reply<Text>>();
     let calls = calls(h, &replies);
     let writes = || calls.iter().filter(|c| c.is_write);
@@ -161,7 +161,7 @@ fn convergence(h: &History, last_write: Point, replies: &[Event<Reply<Text>>]) -
     }
 }
 
-/// Follows the two clauses in the documentation of `no_lost_update`.
+/// Returns whether the write `w` is lost, according to the two clauses in the documentation of `no_lost_update`.
 fn is_lost(
     h: &History,
     w: &Call,

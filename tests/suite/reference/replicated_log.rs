@@ -1,17 +1,17 @@
 //! Replicated logs (Ongaro and Ousterhout 2014).
 
-use abstractions::replicated_log::{Demand, Notice};
-use sim_core::kernel::property::About;
+use abstractions::replicated_log::{LogIndication, LogRequest};
+use sim_core::kernel::property::PropertyInfo;
 use sim_core::kernel::text::Text;
 
 use super::history::*;
 
-pub fn check(h: &History, about: &About) -> Option<Verdict> {
-    let notices = h.indications::<Notice<Text>>();
+pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
+    let notices = h.indications::<LogIndication<Text>>();
     // The log index that a node has reached, with the command unless it came in a snapshot.
     let progress = select(&notices, |notice| match notice {
-        Notice::Committed { index, command } => Some((*index, Some(command))),
-        Notice::Restored { index, .. } => Some((*index, None)),
+        LogIndication::Committed { index, command } => Some((*index, Some(command))),
+        LogIndication::Restored { index, .. } => Some((*index, None)),
         _ => None,
     });
     let commits = select(&progress, |(index, command)| Some((*index, (*command)?)));
@@ -31,7 +31,7 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
         "log_order" => always(&progress, |p| Some(p.value.0) > reached_before(p.point)),
         "single_leader" => {
             let leaders = select(&notices, |notice| match notice {
-                Notice::Leader { term, leader } => Some((*term, (*leader)?)),
+                LogIndication::Leader { term, leader } => Some((*term, (*leader)?)),
                 _ => None,
             });
             always(&leaders, |a| {
@@ -41,12 +41,12 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
             })
         }
         "no_lost_command" => {
-            let requests = h.requests::<Demand<Text>>();
+            let requests = h.requests::<LogRequest<Text>>();
             let appends = select(&requests, |request| match request {
-                Demand::Append(command) => Some(command),
+                LogRequest::Append(command) => Some(command),
                 _ => None,
             });
-            // Each log entry answers the oldest request for its command that is still waiting.
+            // Each log entry is the response to the oldest pending request for its command.
             let mut responses: Vec<Option<Point>> = vec![None; appends.len()];
             for c in commits
                 .iter()

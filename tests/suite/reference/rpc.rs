@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use abstractions::rpc::{EffectNumber, Executed, Key, Outcome, Progress, Rpc, Service};
+use abstractions::rpc::{
+    CallEvent, CallOutcome, EffectNumber, Executed, IdempotencyKey, Rpc, Service,
+};
 use scenarios::Services;
-use scenarios::run::SeenFact;
+use scenarios::run::EncodedObservation;
 use sim_core::kernel::either::Either;
 use sim_core::kernel::port::{Ind, Req};
-use sim_core::kernel::property::About;
-use sim_core::kernel::time::{LocalTime, Span};
+use sim_core::kernel::property::PropertyInfo;
+use sim_core::kernel::time::{LocalTime, SimDuration};
 
 use super::history::*;
 use super::linearizability;
@@ -18,33 +20,34 @@ type Request = <Services as Service>::Request;
 type Reply = <Services as Service>::Reply;
 type Execution<'e> = Event<&'e Executed<Request, Reply>>;
 
-/// A call as its client saw it.
+/// A call as observed by its client.
 struct Call<'c> {
-    key: Key,
+    key: IdempotencyKey,
     request: &'c Request,
-    deadline: Option<Span>,
+    deadline: Option<SimDuration>,
     begin: Point,
     end: Option<Point>,
-    outcome: Option<&'c Outcome<Reply>>,
+    outcome: Option<&'c CallOutcome<Reply>>,
 }
 
-/// A call begins once, at its client, before anything else happens to it. It ends at most once, in the same incarnation.
+/// Returns whether each call begins once, at its client, before any other event for that call, and ends at most once,
+/// in the same incarnation.
 pub fn is_well_formed(h: &History) -> bool {
     let events = h.untrusted_indications::<Ind<Port>>();
     let begins = select(&events, |event| match event {
-        Either::Left(Progress::Begun { key, request, .. }) => Some((*key, request)),
+        Either::Left(CallEvent::Begun { key, request, .. }) => Some((*key, request)),
         _ => None,
     });
     events.iter().all(|e| {
-        let begin = |key: Key| before(&begins, e.index).iter().find(|begin| begin.value.0 == key);
+        let begin = |key: IdempotencyKey| before(&begins, e.index).iter().find(|begin| begin.value.0 == key);
         match &e.value {
-            Either::Left(Progress::Begun { key, .. }) => key.client == e.node && begin(*key).is_none(),
-            Either::Left(Progress::Ended { key, .. }) => {
-                let is_end = |other: &Event<Ind<Port>>| matches!(other.value, Either::Left(Progress::Ended { key: ended, .. }) if ended == *key);
+            Either::Left(CallEvent::Begun { key, .. }) => key.client == e.node && begin(*key).is_none(),
+            Either::Left(CallEvent::Ended { key, .. }) => {
+                let is_end = |other: &Event<Ind<Port>>| matches!(other.value, Either::Left(CallEvent::Ended { key: ended, .. }) if ended == *key);
                 first(&events, is_end) == Some(e.point) && begin(*key).is_some_and(|begin| begin.node == e.node && h.same_incarnation(begin.point, e.index))
             }
             Either::Right(Executed { key, request, .. }) => {
-                h.is_byzantine(key.client, e.index) || begin(Key { part: 0, ..*key }).is_some_and(|begin| Services::reads(begin.value.1) == Services::reads(request))
+                h.is_byzantine(key.client, e.index) || begin(IdempotencyKey { part: 0, ..*key }).is_some_and(|begin| Services::is_read_only(begin.value.1) == Services::is_read_only(request))
             }
         }
     })
@@ -89,18 +92,18 @@ fn without_repetitions<'e>(
     (original, is_rewound)
 }
 
-pub fn check(h: &History, about: &About) -> Option<Verdict> {
+pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
     let events = h.untrusted_indications::<Ind<Port>>();
     let is_trusted = |p: Point| !h.is_byzantine(p.node, p.index);
     let mut ends = select(&events, |event| match event {
-        Either::Left(Progress::Ended { key, outcome, .. }) => Some((*key, outcome)),
+        Either::Left(CallEvent::Ended { key, outcome, .. }) => Some((*key, outcome)),
         _ => None,
     });
     ends.retain(|e| is_trusted(e.point));
     let calls: Vec<Call> = events
         .iter()
         .filter_map(|e| match &e.value {
-            Either::Left(Progress::Begun {
+            Either::Left(CallEvent::Begun {
                 key,
                 request,
                 deadline,
@@ -133,7 +136,7 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
     let at_most_once = || {
         let effects = select(&original, |x| {
             (x.effect.is_some()
-                && !Services::reads(&x.request)
+                && !Services::is_read_only(&x.request)
                 && Services::took_effect(&x.request, &x.reply))
             .then_some(x.key)
         });
@@ -145,13 +148,13 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
         "at_most_once_effect" => at_most_once(),
         "exactly_once_effect" if is_rewound => Verdict::Violated,
         "exactly_once_effect" => at_most_once().max(all(
-            calls.iter().filter(|c| !Services::reads(c.request)),
+            calls.iter().filter(|c| !Services::is_read_only(c.request)),
             |c| {
                 let effect = first(&claimed, |x| {
                     x.value.key == c.key && x.value.effect.is_some()
                 });
                 let until = effect.map_or(END, |effect| effect.index);
-                let has_succeeded = matches!(c.outcome, Some(Outcome::Success(_)))
+                let has_succeeded = matches!(c.outcome, Some(CallOutcome::Success(_)))
                     && c.end.is_some_and(|end| end.index < until);
                 match has_succeeded && !h.is_byzantine(c.begin.node, until) {
                     true => h.eventually(c.begin.at, effect),
@@ -179,10 +182,10 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
             all_begin.max(all(&calls, |c| h.eventually_answered(c.begin, c.end)))
         }
         "honest_outcome" => always(&ends, |end| match end.value {
-            (key, Outcome::Success(reply)) => before(&claimed, end.index)
+            (key, CallOutcome::Success(reply)) => before(&claimed, end.index)
                 .iter()
                 .any(|x| x.value.key == key && x.value.reply == *reply),
-            (key, Outcome::Refused | Outcome::Failed(_)) => {
+            (key, CallOutcome::Refused | CallOutcome::Failed(_)) => {
                 executions.iter().all(|x| x.value.key != key)
             }
             _ => true,
@@ -191,18 +194,18 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
             let Some(due) = c.deadline.map(|deadline| c.begin.at.after(deadline)) else {
                 return true;
             };
-            let lapses = [SeenFact::Crashed, SeenFact::Failed]
+            let lapses = [EncodedObservation::Crashed, EncodedObservation::Failed]
                 .map(|kind| h.next(kind, c.begin.node, c.begin.index));
             match lapses.into_iter().chain([c.end]).flatten().min() {
                 Some(over) => over.at <= due,
-                None => !h.covers(due) && h.end.quiet_since.is_none(),
+                None => !h.covers(due) && h.end.idle_since.is_none(),
             }
         }),
         "single_writer" => {
             let writes = select(&original, |x| {
-                let token = Services::token(&x.request)
+                let token = Services::fencing_token(&x.request)
                     .filter(|_| Services::took_effect(&x.request, &x.reply))?;
-                Some((Services::object(&x.request), token))
+                Some((Services::object_id(&x.request), token))
             });
 
             always(&writes, |w| {
@@ -231,11 +234,13 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
                 calls
                     .iter()
                     .chain(&forged)
-                    .filter(|c| Services::object(c.request) == object)
+                    .filter(|c| Services::object_id(c.request) == object)
                     .collect()
             };
-            let objects: BTreeSet<u64> =
-                calls.iter().map(|c| Services::object(c.request)).collect();
+            let objects: BTreeSet<u64> = calls
+                .iter()
+                .map(|c| Services::object_id(c.request))
+                .collect();
             all(objects, |object| linearizable(on(object)))
         }
         _ => return None,
@@ -244,13 +249,18 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
 
 fn linearizable(mut calls: Vec<&Call>) -> Verdict {
     calls.retain(|c| {
-        !Services::is_timed(c.request)
-            && !matches!(c.outcome, Some(Outcome::Refused | Outcome::Failed(_)))
+        !Services::is_time_dependent(c.request)
+            && !matches!(
+                c.outcome,
+                Some(CallOutcome::Refused | CallOutcome::Failed(_))
+            )
     });
     // A read without a response constrains nothing.
-    calls.retain(|c| !Services::reads(c.request) || matches!(c.outcome, Some(Outcome::Success(_))));
+    calls.retain(|c| {
+        !Services::is_read_only(c.request) || matches!(c.outcome, Some(CallOutcome::Success(_)))
+    });
     let interval = |c: &&Call| match (c.outcome, c.end) {
-        (Some(Outcome::Success(_)), Some(end)) => (c.begin.index, end.index),
+        (Some(CallOutcome::Success(_)), Some(end)) => (c.begin.index, end.index),
         _ => (c.begin.index, END),
     };
     let intervals: Vec<_> = calls.iter().map(interval).collect();
@@ -261,7 +271,7 @@ fn linearizable(mut calls: Vec<&Call>) -> Verdict {
             let mut state = state.clone();
             let reply = Services::apply(&mut state, calls[op].request, LocalTime::default());
             match calls[op].outcome {
-                Some(Outcome::Success(returned)) if *returned != reply => None,
+                Some(CallOutcome::Success(returned)) if *returned != reply => None,
                 _ => Some(state),
             }
         },

@@ -1,22 +1,23 @@
 //! Sagas (Garcia-Molina and Salem 1987).
 
-use abstractions::atomic_commit::Outcome;
-use abstractions::saga::Progress::{self, Begun, Compensated, Done, Ended, Refused};
-use abstractions::saga::{Cluster, SagaId};
+use abstractions::atomic_commit::TransactionOutcome;
+use abstractions::saga::SagaEvent::{self, Begun, Compensated, Done, Ended, Refused};
+use abstractions::saga::{SagaCluster, SagaId};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::port::Ind;
-use sim_core::kernel::property::About;
+use sim_core::kernel::property::PropertyInfo;
 
 use super::history::{Verdict::*, *};
 
-fn events(h: &History) -> Vec<Event<Progress>> {
+fn events(h: &History) -> Vec<Event<SagaEvent>> {
     select(
-        &h.indications::<Ind<Cluster>>(),
+        &h.indications::<Ind<SagaCluster>>(),
         |(Either::Left(e) | Either::Right(e))| Some(*e),
     )
 }
 
-/// A saga begins before anything else happens to it. Only a recovering coordinator repeats that, and not after the end.
+/// Returns whether each saga begins before any other event for that saga. Only a recovering coordinator may begin a
+/// saga again, and only if the saga has not ended.
 pub fn is_well_formed(h: &History) -> bool {
     let events = events(h);
     events.iter().all(|e| {
@@ -41,9 +42,9 @@ pub fn is_well_formed(h: &History) -> bool {
     })
 }
 
-pub fn check(h: &History, about: &About) -> Option<Verdict> {
+pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
     let events = events(h);
-    let has_reported = |node, progress: Progress, index| {
+    let has_reported = |node, progress: SagaEvent, index| {
         before(&events, index)
             .iter()
             .any(|e| e.node == node && e.value == progress)
@@ -80,7 +81,7 @@ pub fn check(h: &History, about: &About) -> Option<Verdict> {
                     .filter(|node| in_effect(saga, *node, end.index))
                     .count();
                 match end.value {
-                    Ended(_, Outcome::Commit) => done >= steps as usize,
+                    Ended(_, TransactionOutcome::Commit) => done >= steps as usize,
                     _ => done == 0,
                 }
             }),

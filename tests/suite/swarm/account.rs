@@ -1,23 +1,23 @@
-//! Where every message went: counters and trace agree, and nothing is lost from the books.
+//! Message accounting: the counters agree with the trace, and every message is accounted for.
 
 use std::collections::BTreeMap;
 
 use scenarios::run::Run;
 use sim_core::kernel::id::NodeId;
-use sim_core::sim::Ended;
-use sim_core::trace::{Trace, What, WhyDropped};
+use sim_core::sim::StopReason;
+use sim_core::trace::{DropReason, Trace, TraceEventKind};
 
-/// What is known of one copy on its way.
+/// The state of one message in flight.
 #[derive(Clone, Copy, Debug)]
 struct InFlight {
     from: NodeId,
     to: NodeId,
-    /// Copies that have not come to anything yet; the network may have made a second one.
+    /// Number of copies that are still in flight. The network may have duplicated the message.
     under_way: i64,
     held: bool,
 }
 
-/// What the trace says of messages to others.
+/// Counts of messages between different nodes, derived from the trace.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Sums {
     messages: u64,
@@ -32,15 +32,14 @@ struct Sums {
     omitted: u64,
     no_channel: u64,
     to_crashed: u64,
-    /// In a name that nobody believes.
+    /// Number of messages rejected because of a forged sender.
     refused: u64,
 }
 
-/// Checks the books of a run.
+/// Checks the message accounting of a run.
 ///
-/// Every copy that was sent to another process, and every second copy that the network made, was received, or dropped for
-/// one reason, or is still under way; and in a run that fell quiet nothing is under way but what waits for a partition
-/// that never healed.
+/// Every message sent to another process, and every duplicate, was received, was dropped for exactly one reason, or is
+/// still in flight. In a quiescent run, only messages held by an unhealed partition are in flight.
 pub fn check(run: &Run) -> Result<(), String> {
     let counters = &run.metrics.counters;
     let made = counters.messages + counters.duplicated;
@@ -88,7 +87,7 @@ pub fn check(run: &Run) -> Result<(), String> {
             ));
         }
         let waits = copy.held && copy.under_way == 1;
-        if run.ended == Ended::Quiescent && copy.under_way > 0 && !waits {
+        if run.ended == StopReason::Quiescent && copy.under_way > 0 && !waits {
             return Err(format!("all is quiet, and m{msg} came to no end: {copy:?}"));
         }
         if copy.from != copy.to {
@@ -108,7 +107,7 @@ fn sums(trace: &Trace) -> Result<(Sums, BTreeMap<u64, InFlight>), String> {
     let mut copies: BTreeMap<u64, InFlight> = BTreeMap::new();
     for record in &trace.records {
         let (msg, left) = match record.what {
-            What::Send { msg, to, .. } => {
+            TraceEventKind::Send { msg, to, .. } => {
                 let from = record.node;
                 sums.messages_with_self += 1;
                 sums.messages += u64::from(from != to);
@@ -123,9 +122,9 @@ fn sums(trace: &Trace) -> Result<(Sums, BTreeMap<u64, InFlight>), String> {
                 }
                 continue;
             }
-            What::Duplicate { msg, .. } => (msg, 1),
-            What::Recv { msg, .. } | What::Drop { msg, .. } => (msg, -1),
-            What::Hold { msg, .. } => (msg, 0),
+            TraceEventKind::Duplicate { msg, .. } => (msg, 1),
+            TraceEventKind::Recv { msg, .. } | TraceEventKind::Drop { msg, .. } => (msg, -1),
+            TraceEventKind::Hold { msg, .. } => (msg, 0),
             _ => continue,
         };
         let copy = copies
@@ -134,21 +133,21 @@ fn sums(trace: &Trace) -> Result<(Sums, BTreeMap<u64, InFlight>), String> {
         copy.under_way += left;
         let counts = u64::from(copy.from != copy.to);
         match record.what {
-            What::Duplicate { .. } => sums.duplicated += 1,
-            What::Hold { .. } => {
+            TraceEventKind::Duplicate { .. } => sums.duplicated += 1,
+            TraceEventKind::Hold { .. } => {
                 copy.held = true;
                 sums.held += 1;
             }
-            What::Recv { .. } => sums.received += counts,
-            What::Drop { why, .. } => match why {
-                WhyDropped::Lost(_) => sums.lost += 1,
-                WhyDropped::Corrupted(_) => sums.corrupted += 1,
-                WhyDropped::Overflow(_) => sums.overflowed += 1,
-                WhyDropped::Cut(_) => sums.cut += 1,
-                WhyDropped::NotSent(_) | WhyDropped::NotReceived(_) => sums.omitted += 1,
-                WhyDropped::NoChannel => sums.no_channel += 1,
-                WhyDropped::Down(_) => sums.to_crashed += counts,
-                WhyDropped::Refused(_) => sums.refused += 1,
+            TraceEventKind::Recv { .. } => sums.received += counts,
+            TraceEventKind::Drop { why, .. } => match why {
+                DropReason::Lost(_) => sums.lost += 1,
+                DropReason::Corrupted(_) => sums.corrupted += 1,
+                DropReason::Overflow(_) => sums.overflowed += 1,
+                DropReason::Cut(_) => sums.cut += 1,
+                DropReason::NotSent(_) | DropReason::NotReceived(_) => sums.omitted += 1,
+                DropReason::NoChannel => sums.no_channel += 1,
+                DropReason::Down(_) => sums.to_crashed += counts,
+                DropReason::Refused(_) => sums.refused += 1,
             },
             _ => (),
         }

@@ -1,30 +1,30 @@
-//! What happened before what: the vector clocks of a trace agree with its causes, event by event.
+//! Checks that the vector clocks of a trace agree with its causal links, for every event.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use scenarios::run::Run;
 use sim_core::kernel::id::NodeId;
-use sim_core::trace::clocks::{Lamport, Vector, is_of_process, of_events};
-use sim_core::trace::{Record, Trace, What};
+use sim_core::trace::clocks::{LamportTimestamp, VectorTimestamp, is_node_event, timestamps};
+use sim_core::trace::{Trace, TraceEvent, TraceEventKind};
 
-/// How many events of a run are compared, every two of them.
+/// Maximum number of events per run that are compared pairwise.
 const EVENTS_MAX: usize = 256;
 
-/// Checks the clocks of a run; false if it has no trace.
+/// Checks the vector clocks of a run. Returns `false` if the run has no trace.
 ///
-/// Happens-before is found again without any clock: as the set of all events that can be reached backwards, from an event
-/// to the one before it on its node and from a receipt, cause by cause, to its send.
+/// Happens-before is computed without clocks, by backward reachability: from an event to its predecessor on the same
+/// node, and from a receive along its causes to the send.
 pub fn check(run: &Run) -> Result<bool, String> {
     let Some(trace) = &run.trace else {
         return Ok(false);
     };
-    let events: Vec<(&Record, Vector)> = of_events(trace, |_| true)
+    let events: Vec<(&TraceEvent, VectorTimestamp)> = timestamps(trace, |_| true)
         .filter_map(|(record, time)| Some((record, time?)))
         .take(EVENTS_MAX)
         .collect();
-    let numbers = of_events::<Lamport>(trace, |_| true).filter_map(|(_, time)| time);
-    let numbers: Vec<Lamport> = numbers.take(EVENTS_MAX).collect();
+    let numbers = timestamps::<LamportTimestamp>(trace, |_| true).filter_map(|(_, time)| time);
+    let numbers: Vec<LamportTimestamp> = numbers.take(EVENTS_MAX).collect();
     let pasts = pasts(trace, &events);
     for (place, (new, vector)) in events.iter().enumerate() {
         for (before, (old, earlier)) in events[..place].iter().enumerate() {
@@ -47,8 +47,8 @@ pub fn check(run: &Run) -> Result<bool, String> {
     Ok(true)
 }
 
-/// For each event, which of the others came before it.
-fn pasts(trace: &Trace, events: &[(&Record, Vector)]) -> Vec<Vec<bool>> {
+/// Returns the causal history of each event.
+fn pasts(trace: &Trace, events: &[(&TraceEvent, VectorTimestamp)]) -> Vec<Vec<bool>> {
     let places: BTreeMap<u64, usize> = (0..)
         .zip(events)
         .map(|(place, (record, _))| (record.id, place))
@@ -56,7 +56,7 @@ fn pasts(trace: &Trace, events: &[(&Record, Vector)]) -> Vec<Vec<bool>> {
     let mut last: BTreeMap<NodeId, usize> = BTreeMap::new();
     let mut pasts: Vec<Vec<bool>> = Vec::new();
     for (place, (record, _)) in events.iter().enumerate() {
-        assert!(is_of_process(&record.what));
+        assert!(is_node_event(&record.what));
         let before = last.insert(record.node, place);
         let send = send_of(trace, record).and_then(|id| places.get(&id).copied());
         let mut past = vec![false; events.len()];
@@ -71,13 +71,13 @@ fn pasts(trace: &Trace, events: &[(&Record, Vector)]) -> Vec<Vec<bool>> {
     pasts
 }
 
-/// The send of what was received, by its causes.
-fn send_of(trace: &Trace, receipt: &Record) -> Option<u64> {
+/// Follows the causes of a receive event back to the send.
+fn send_of(trace: &Trace, receipt: &TraceEvent) -> Option<u64> {
     let mut record = receipt;
-    if !matches!(record.what, What::Recv { .. }) {
+    if !matches!(record.what, TraceEventKind::Recv { .. }) {
         return None;
     }
-    while !matches!(record.what, What::Send { .. }) {
+    while !matches!(record.what, TraceEventKind::Send { .. }) {
         record = trace.get(record.cause)?;
     }
     Some(record.id)

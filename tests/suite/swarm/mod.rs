@@ -10,29 +10,29 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use scenarios::format::{Scenario, Sources};
-use scenarios::run::{Options, Run, run};
-use scenarios::search::{Chaos, Hunt, Runs};
+use scenarios::run::{Run, RunOptions, run};
+use scenarios::search::{Chaos, Search, SearchSeeds};
 use shipped::shipped;
 
 use crate::golden::library_runs;
 use crate::search::{on, surroundings};
 
 /// Calls `test` with a search over settings and faults for each library scenario that contains `Chaos(..)`.
-fn for_each_search(mut test: impl FnMut(&Hunt<'_>)) {
+fn for_each_search(mut test: impl FnMut(&Search<'_>)) {
     let sources = Sources::new();
     for scenario in library_runs().map(|tested| tested.scenario()) {
         if let Some(settings) = scenario.chaos() {
-            test(&Hunt {
-                surroundings: surroundings(&sources, shipped().entries()),
+            test(&Search {
+                loader: surroundings(&sources, shipped().entries()),
                 scenario,
                 chaos: Some(&Chaos::new(scenario, settings).vary_settings()),
-                asked: &[],
+                requested: &[],
             });
         }
     }
 }
 
-fn scenario_of(hunt: &Hunt<'_>, seed: u64) -> Scenario {
+fn scenario_of(hunt: &Search<'_>, seed: u64) -> Scenario {
     hunt.scenario(seed).expect("the sampled faults are valid")
 }
 
@@ -44,7 +44,7 @@ fn check_engine(run: &Run, scenario: &Scenario) -> bool {
 }
 
 fn search_every_protocol(runs: u64) {
-    let names = shipped().entries().iter().map(|entry| entry.about().name);
+    let names = shipped().entries().iter().map(|entry| entry.info().name);
     let mut missing: BTreeSet<&str> = names.collect();
     let (mut total, mut inconclusive) = (0, 0);
     for_each_search(|hunt| {
@@ -55,7 +55,7 @@ fn search_every_protocol(runs: u64) {
                 .next()
                 .unwrap_or_default(),
         );
-        hunt.hunt(Runs::all(1, runs), 2, &on, &mut |tried| {
+        hunt.run(SearchSeeds::all(1, runs), 2, &on, &mut |tried| {
             let failures = &tried.failures;
             assert!(
                 failures.is_empty(),
@@ -63,7 +63,7 @@ fn search_every_protocol(runs: u64) {
                 scenario_of(hunt, tried.seed).resolved()
             );
             total += 1;
-            inconclusive += u64::from(tried.undecided.is_some());
+            inconclusive += u64::from(tried.inconclusive.is_some());
             ControlFlow::Continue(())
         });
     });
@@ -90,16 +90,16 @@ fn every_protocol_passes_ten_thousand_runs() {
 
 #[test]
 fn random_runs_are_reproducible_and_account_for_every_message() {
-    let options = || Options {
-        twice: true,
+    let options = || RunOptions {
+        check_determinism: true,
         record: true,
-        ..Options::default()
+        ..RunOptions::default()
     };
     for_each_search(|hunt| {
         for seed in [100, 200, 300] {
             let scenario = scenario_of(hunt, seed);
             let run = run(&scenario, options());
-            assert!(run.difference.is_none(), "{}", scenario.resolved());
+            assert!(run.divergence.is_none(), "{}", scenario.resolved());
             assert!(check_engine(&run, &scenario), "the run was recorded");
         }
     });
@@ -113,7 +113,7 @@ fn library_runs_account_for_every_message() {
     assert!(traced.count() > 500);
 }
 
-/// A misspelled value would otherwise be skipped in silence, like one that conflicts with another setting.
+/// A misspelled value would otherwise be silently skipped, like one that conflicts with another setting.
 #[test]
 fn every_declared_setting_is_sampled() {
     let (mut declared, mut sampled) = (BTreeSet::new(), BTreeSet::new());

@@ -1,4 +1,4 @@
-//! Why a hosted process cannot begin, has ended, or does not take a request.
+//! Errors of a hosted node.
 
 use std::any::Any;
 use std::fmt;
@@ -8,48 +8,48 @@ use std::path::PathBuf;
 use sim_core::kernel::id::NodeId;
 
 use super::{MEMORY_MAX, REQUESTS_MAX};
-use crate::drive::Failure;
+use crate::event_loop::LoopError;
 use crate::keys::KeyError;
 use crate::store::StoreError;
 
-/// Why a process cannot begin, has ended, or does not take a request.
+/// The reason that a node failed to start, stopped, or rejected a request.
 #[derive(Debug)]
 pub enum HostError {
-    /// It is not among the peers.
+    /// The node is not in the peer list.
     NoSuchProcess {
-        /// Who.
+        /// The requested node id.
         me: NodeId,
-        /// How many there are.
+        /// Number of nodes in the peer list.
         nodes: u32,
     },
-    /// The peers have keys, and it was given none.
+    /// The peer list has public keys, but the node has no secret key.
     KeyMissing,
-    /// It was given a key, and the peers have none.
+    /// The node has a secret key, but the peer list has no public keys.
     NoKeys,
-    /// Its key is of no use here.
+    /// The node's key is not valid for this cluster.
     Key(KeyError),
-    /// A socket, a file or the database.
-    Failed(Failure),
-    /// The recording is of another process, cluster or key, or of a scenario.
-    OtherRecording(PathBuf),
-    /// Its program panicked, and said this.
+    /// A socket, file or database error.
+    Failed(LoopError),
+    /// The recording belongs to another node, cluster or key, or to a scenario run.
+    RecordingMismatch(PathBuf),
+    /// The protocol panicked with this message.
     Panicked(String),
-    /// Nobody took what it said.
-    Unheard,
-    /// What is in flight or armed took more than [`MEMORY_MAX`] bytes.
-    Memory,
-    /// So many requests wait that there is no room for one more.
-    Busy,
-    /// It has ended.
-    Over,
+    /// The indication queue overflowed because the application did not read it.
+    IndicationQueueFull,
+    /// In-flight messages and pending timers exceeded [`MEMORY_MAX`] bytes.
+    MemoryLimit,
+    /// The request queue is full.
+    RequestQueueFull,
+    /// The node has stopped.
+    Stopped,
 }
 
 impl HostError {
-    /// A program panicked, with this cause.
+    /// Converts a panic payload into an error.
     pub(super) fn panicked(cause: &(dyn Any + Send)) -> HostError {
         let text = cause.downcast_ref::<&str>().copied();
         let text = text.or_else(|| cause.downcast_ref::<String>().map(String::as_str));
-        HostError::Panicked(text.unwrap_or("without a word").to_owned())
+        HostError::Panicked(text.unwrap_or("no panic message").to_owned())
     }
 }
 
@@ -64,38 +64,41 @@ impl fmt::Display for HostError {
                     nodes - 1
                 )
             }
-            HostError::KeyMissing => {
-                f.write_str("the peers have keys: give this process its own, with `Host::key`")
-            }
+            HostError::KeyMissing => f.write_str(
+                "the peers have public keys: set this process's secret key with `Host::key`",
+            ),
             HostError::NoKeys => {
-                f.write_str("this process has a key, and the list of peers has none of theirs")
+                f.write_str("this process has a secret key, but the peer list has no public keys")
             }
             HostError::Key(error) => error.fmt(f),
             HostError::Failed(failure) => failure.fmt(f),
-            HostError::OtherRecording(path) => write!(
+            HostError::RecordingMismatch(path) => write!(
                 f,
-                "{}: it is not a recording of this process, with this key, in this cluster and version",
+                "{}: the recording is from a different process, key, cluster or version",
                 path.display()
             ),
-            HostError::Panicked(said) => write!(f, "the protocol panicked: {said}"),
-            HostError::Unheard => {
-                f.write_str("nobody took what the process said, and no more of it can wait")
-            }
-            HostError::Memory => write!(
+            HostError::Panicked(message) => write!(f, "the protocol panicked: {message}"),
+            HostError::IndicationQueueFull => f.write_str(
+                "the output queue is full: the application is not reading from the process",
+            ),
+            HostError::MemoryLimit => write!(
                 f,
-                "what is in flight or armed takes more than {} MiB",
+                "in-flight messages and pending timers use more than {} MiB",
                 MEMORY_MAX >> 20
             ),
-            HostError::Busy => write!(f, "{REQUESTS_MAX} requests wait already"),
-            HostError::Over => f.write_str("the process has ended"),
+            HostError::RequestQueueFull => write!(
+                f,
+                "the request queue is full ({REQUESTS_MAX} pending requests)"
+            ),
+            HostError::Stopped => f.write_str("the process has stopped"),
         }
     }
 }
 
 impl std::error::Error for HostError {}
 
-impl From<Failure> for HostError {
-    fn from(failure: Failure) -> HostError {
+impl From<LoopError> for HostError {
+    fn from(failure: LoopError) -> HostError {
         HostError::Failed(failure)
     }
 }

@@ -2,7 +2,8 @@ use std::net::UdpSocket;
 use std::time::{Duration, Instant};
 
 use abstractions::link::{
-    AuthenticFairLoss, Authenticator, BACKLOG, LoggedLink, Pace, PerfectLink, Retransmission, Rto,
+    AuthenticFairLoss, Authenticator, CongestionControl, DEFAULT_MAX_BACKLOG, LoggedLink,
+    PerfectLink, RetransmissionConfig, Rto,
 };
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
@@ -13,14 +14,14 @@ use crate::peers::Peer;
 
 const LONG: Duration = Duration::from_secs(20);
 
-const LINK: Retransmission = Retransmission {
+const LINK: RetransmissionConfig = RetransmissionConfig {
     rto: Rto::Estimated,
-    attempts: None,
-    backlog: BACKLOG,
-    pace: Pace::Full,
+    max_attempts: None,
+    max_backlog: DEFAULT_MAX_BACKLOG,
+    congestion_control: CongestionControl::Disabled,
 };
 
-/// A cluster at free ports of this host.
+/// Returns a peer list that uses free ports on this host.
 fn peers(nodes: u32, keys: &[crate::keys::PublicKey]) -> Peers {
     let sockets: Vec<UdpSocket> = (0..nodes)
         .map(|_| UdpSocket::bind("127.0.0.1:0").unwrap())
@@ -41,52 +42,56 @@ fn to(node: u32, msg: u32) -> Transmit<u32> {
     }
 }
 
-fn next<O: Port>(node: &mut Hosted<O>) -> Ind<O> {
-    node.next_within(LONG)
+fn next<O: Port>(node: &mut NodeHandle<O>) -> Ind<O> {
+    node.recv_timeout(LONG)
         .expect("it lives")
         .expect("it says something")
 }
 
-fn perfect(_: &Seat) -> PerfectLink<u32> {
+fn perfect(_: &NodeContext) -> PerfectLink<u32> {
     PerfectLink::new(LINK)
 }
 
-/// Two processes over a perfect link: each message once, both ways, and nothing is left when they are stopped.
+/// Over a perfect link, each message is delivered exactly once in both directions, and no indications remain at
+/// shutdown.
 #[test]
 fn two_processes_exchange_messages() {
     let peers = peers(2, &[]);
     let mut zero = host(NodeId(0), &peers, perfect).unwrap();
     let mut one = host(NodeId(1), &peers, perfect).unwrap();
-    let asker = one.asker();
-    let asking = std::thread::spawn(move || {
+    let sender = one.request_sender();
+    let sender_thread = std::thread::spawn(move || {
         for number in 0..500 {
-            asker.request(&to(0, number)).unwrap();
+            sender.request(&to(0, number)).unwrap();
         }
     });
     for number in 0..500 {
         zero.request(&to(1, number)).unwrap();
     }
     for (node, from) in [(&mut zero, 1), (&mut one, 0)] {
-        let mut heard: Vec<u32> = (0..500)
+        let mut delivered: Vec<u32> = (0..500)
             .map(|_| next(node))
-            .map(|Arrival { from: whom, msg }| {
-                assert_eq!(whom, NodeId(from));
+            .map(|Arrival { from: source, msg }| {
+                assert_eq!(source, NodeId(from));
                 msg
             })
             .collect();
-        heard.sort_unstable();
-        assert!(heard.into_iter().eq(0..500));
+        delivered.sort_unstable();
+        assert!(delivered.into_iter().eq(0..500));
     }
-    asking.join().unwrap();
+    sender_thread.join().unwrap();
     for node in [zero, one] {
-        let Stopped { counts, rest } = node.stop().unwrap();
-        assert_eq!(rest, []);
-        assert_eq!(counts.broken_rule(), None);
+        let Stopped {
+            counts,
+            remaining_indications,
+        } = node.stop().unwrap();
+        assert_eq!(remaining_indications, []);
+        assert_eq!(counts.violated_invariant(), None);
         assert!(counts.messages.taken >= 500);
     }
 }
 
-/// What was asked for before a process is stopped is still done, and what was said can be had.
+/// Requests submitted before `stop` still complete, and `stop` returns the unread indications.
 #[test]
 fn stop_drains() {
     let peers = peers(2, &[]);
@@ -95,30 +100,33 @@ fn stop_drains() {
     for number in 0..100 {
         zero.request(&to(1, number)).unwrap();
     }
-    let asker = zero.asker();
+    let sender = zero.request_sender();
     zero.stop().unwrap();
-    let Stopped { rest, .. } = one.stop().unwrap();
-    assert_eq!(rest.len(), 100);
-    assert!(matches!(asker.request(&to(1, 0)), Err(HostError::Over)));
+    let Stopped {
+        remaining_indications,
+        ..
+    } = one.stop().unwrap();
+    assert_eq!(remaining_indications.len(), 100);
+    assert!(matches!(sender.request(&to(1, 0)), Err(HostError::Stopped)));
 }
 
-/// A request wakes the loop: it does not wait for the loop's tick. And who has nothing to do does next to nothing.
+/// A request wakes the loop without waiting for the next tick, and an idle loop runs few iterations.
 #[test]
-fn requests_take_effect_at_once_and_idleness_is_cheap() {
+fn requests_wake_loop_and_idle_loop_sleeps() {
     let peers = peers(2, &[]);
     let zero = host(NodeId(0), &peers, perfect).unwrap();
     let mut one = host(NodeId(1), &peers, perfect).unwrap();
     let mut times: Vec<Duration> = (0..20)
         .map(|number| {
-            // A while after the last ack, so that nothing else has woken it.
+            // Wait after the last ack so that nothing else wakes the loop.
             assert!(matches!(
-                one.next_within(Duration::from_millis(15)),
+                one.recv_timeout(Duration::from_millis(15)),
                 Ok(None)
             ));
-            let asked = Instant::now();
+            let start = Instant::now();
             zero.request(&to(1, number)).unwrap();
             next(&mut one);
-            asked.elapsed()
+            start.elapsed()
         })
         .collect();
     times.sort_unstable();
@@ -126,7 +134,7 @@ fn requests_take_effect_at_once_and_idleness_is_cheap() {
 
     let idle = Instant::now();
     assert!(matches!(
-        one.next_within(Duration::from_millis(2_500)),
+        one.recv_timeout(Duration::from_millis(2_500)),
         Ok(None)
     ));
     let counts = one.stop().unwrap().counts;
@@ -138,76 +146,79 @@ fn requests_take_effect_at_once_and_idleness_is_cheap() {
     );
 }
 
-/// A logged link comes back with what it had delivered, and in its next life, so that nothing is delivered twice.
+/// A logged link restarts in a new incarnation with its delivery log, so it does not deliver old messages as new ones.
 #[test]
 fn a_process_is_restarted_with_its_state() {
-    let folder = TempDir::new().unwrap();
-    let (peers, state) = (peers(2, &[]), folder.path().join("n1.redb"));
-    let logged = |_: &Seat| LoggedLink::<u32>::new(LINK);
+    let dir = TempDir::new().unwrap();
+    let (peers, state) = (peers(2, &[]), dir.path().join("n1.redb"));
+    let logged = |_: &NodeContext| LoggedLink::<u32>::new(LINK);
     let zero = host(NodeId(0), &peers, logged).unwrap();
-    let mut heard = Vec::new();
-    for life in 0..3 {
-        let opening = if life == 0 {
-            Opening::Fresh
+    let mut delivered = Vec::new();
+    for incarnation in 0..3 {
+        let opening = if incarnation == 0 {
+            OpenMode::Fresh
         } else {
-            Opening::Existing
+            OpenMode::Existing
         };
         let one = Host::new(NodeId(1), &peers).state(&state, opening);
         let mut one = one.start(logged).unwrap();
-        if life > 0 {
-            // The last one is said once more by each new life: a crash may have fallen before.
-            assert_eq!(Some(&next(&mut one).msg), heard.last());
+        if incarnation > 0 {
+            // Each new incarnation repeats the last indication, because the crash may have preceded it.
+            assert_eq!(Some(&next(&mut one).msg), delivered.last());
         }
-        zero.request(&to(1, life)).unwrap();
-        heard.push(next(&mut one).msg);
+        zero.request(&to(1, incarnation)).unwrap();
+        delivered.push(next(&mut one).msg);
         one.stop().unwrap();
     }
-    assert_eq!(heard, [0, 1, 2]);
-    let missing = Host::new(NodeId(1), &peers).state(folder.path().join("none"), Opening::Existing);
+    assert_eq!(delivered, [0, 1, 2]);
+    let missing = Host::new(NodeId(1), &peers).state(dir.path().join("none"), OpenMode::Existing);
     let missing = missing.start(logged).unwrap_err().to_string();
     assert!(missing.contains("none"), "{missing}");
-    let other = Host::new(NodeId(1), &peers).state(&state, Opening::Existing);
+    let other = Host::new(NodeId(1), &peers).state(&state, OpenMode::Existing);
     let other = other.start(perfect).unwrap_err().to_string();
     assert!(other.contains("n1.redb"), "{other}");
 }
 
-/// The others have heard more of this process than its storage knows: what it says now is new all the same.
+/// A node that restarts from a stale state file gets a new incarnation number, so its peers do not drop its messages as
+/// duplicates.
 #[test]
-fn a_process_with_an_older_copy_of_its_state_is_heard() {
-    let folder = TempDir::new().unwrap();
-    let (peers, state) = (peers(2, &[]), folder.path().join("n0.redb"));
-    let copy = folder.path().join("copy.redb");
+fn messages_are_delivered_after_restoring_stale_state() {
+    let dir = TempDir::new().unwrap();
+    let (peers, state) = (peers(2, &[]), dir.path().join("n0.redb"));
+    let copy = dir.path().join("copy.redb");
     let mut one = host(NodeId(1), &peers, perfect).unwrap();
-    for (life, opening) in (0..).zip([Opening::Fresh, Opening::Existing, Opening::Existing]) {
-        if life == 1 {
+    for (incarnation, opening) in
+        (0..).zip([OpenMode::Fresh, OpenMode::Existing, OpenMode::Existing])
+    {
+        if incarnation == 1 {
             std::fs::copy(&state, &copy).unwrap();
-        } else if life == 2 {
+        } else if incarnation == 2 {
             std::fs::copy(&copy, &state).unwrap();
         }
         let zero = Host::new(NodeId(0), &peers).state(&state, opening);
         let zero = zero.start(perfect).unwrap();
-        zero.request(&to(1, life)).unwrap();
-        assert_eq!(next(&mut one).msg, life);
+        zero.request(&to(1, incarnation)).unwrap();
+        assert_eq!(next(&mut one).msg, incarnation);
         zero.stop().unwrap();
-        // Nobody copies a file back sooner.
+        // Let the wall-clock incarnation number advance. A real restore takes longer than this.
         assert!(matches!(
-            one.next_within(Duration::from_millis(300)),
+            one.recv_timeout(Duration::from_millis(300)),
             Ok(None)
         ));
     }
 }
 
-/// Keys that are agreed on with the peers; whoever has none, or somebody else's, does not begin.
+/// Nodes derive shared keys with their peers. A node with a missing or wrong key fails to start.
 #[test]
-fn keys_are_agreed_on() {
-    let secrets: Vec<Secret> = (0..2).map(|_| Secret::generate().unwrap()).collect();
-    let public: Vec<_> = secrets.iter().map(Secret::public).collect();
+fn peers_derive_shared_keys() {
+    let secrets: Vec<SecretKey> = (0..2).map(|_| SecretKey::generate().unwrap()).collect();
+    let public: Vec<_> = secrets.iter().map(SecretKey::public).collect();
     let peers = peers(2, &public);
-    let sealed = |seat: &Seat| {
+    let sealed = |seat: &NodeContext| {
         let ring = seat.keys.clone().expect("a key was given");
         PerfectLink::<u32, AuthenticFairLoss>::new(LINK).over(Authenticator::new(ring))
     };
-    let begin = |me: u32, secret: Option<Secret>| {
+    let begin = |me: u32, secret: Option<SecretKey>| {
         let host = Host::new(NodeId(me), &peers);
         match secret {
             Some(secret) => host.key(secret).start(sealed),
@@ -218,7 +229,7 @@ fn keys_are_agreed_on() {
     let mut secrets = secrets.into_iter();
     let (first, second) = (secrets.next().unwrap(), secrets.next().unwrap());
     assert!(matches!(
-        begin(1, Some(Secret::generate().unwrap())),
+        begin(1, Some(SecretKey::generate().unwrap())),
         Err(HostError::Key(_))
     ));
     let zero = begin(0, Some(first)).unwrap();
@@ -227,9 +238,9 @@ fn keys_are_agreed_on() {
     assert_eq!(next(&mut one).msg, 7);
 }
 
-/// What is asked wrongly is said.
+/// Configuration errors are reported with their cause.
 #[test]
-fn mistakes_are_named() {
+fn configuration_errors_are_reported() {
     let peers = peers(2, &[]);
     let stranger = host(NodeId(2), &peers, perfect).unwrap_err();
     assert_eq!(
@@ -239,15 +250,15 @@ fn mistakes_are_named() {
     let _zero = host(NodeId(0), &peers, perfect).unwrap();
     let again = host(NodeId(0), &peers, perfect).unwrap_err().to_string();
     assert!(again.contains("in use"), "{again}");
-    let key = Host::new(NodeId(1), &peers).key(Secret::generate().unwrap());
+    let key = Host::new(NodeId(1), &peers).key(SecretKey::generate().unwrap());
     assert!(matches!(key.start(perfect), Err(HostError::NoKeys)));
 }
 
-/// It says everything twice, and cannot bear a 13.
+/// A protocol that indicates every request twice and panics on 13.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Superstitious;
+struct PanicsOn13;
 
-impl Protocol for Superstitious {
+impl Protocol for PanicsOn13 {
     type Offers = Link<u32, FairLoss>;
     type Needs = Net<Text>;
     type Timer = Never;
@@ -264,43 +275,48 @@ impl Protocol for Superstitious {
     }
 }
 
-/// A panic of the protocol ends its process, and its owner hears of it.
+/// A protocol panic stops the node and is reported to its owner.
 #[test]
 fn a_panic_reaches_the_owner() {
     let peers = peers(1, &[]);
-    let mut node = host(NodeId(0), &peers, |_| Superstitious).unwrap();
+    let mut node = host(NodeId(0), &peers, |_| PanicsOn13).unwrap();
     node.request(&to(0, 12)).unwrap();
     node.request(&to(0, 13)).unwrap();
-    assert_eq!(node.indications().map(|said| said.msg).sum::<u32>(), 24);
-    assert!(matches!(node.try_next(), Err(HostError::Over)));
+    assert_eq!(
+        node.indications()
+            .map(|indication| indication.msg)
+            .sum::<u32>(),
+        24
+    );
+    assert!(matches!(node.try_recv(), Err(HostError::Stopped)));
     let error = node.stop().unwrap_err().to_string();
     assert!(
         error.contains("panicked") && error.contains("unlucky"),
         "{error}"
     );
-    let built = host(NodeId(0), &peers, |_| -> Superstitious {
+    let built = host(NodeId(0), &peers, |_| -> PanicsOn13 {
         panic!("no such thing")
     });
     let error = built.unwrap().stop().unwrap_err().to_string();
     assert!(error.contains("no such thing"), "{error}");
 }
 
-/// A process whose indications nobody takes ends, and says why; it never loses one in silence.
+/// If the indication queue overflows, the node stops with an error instead of silently dropping an indication.
 #[test]
-fn a_process_that_nobody_hears_ends() {
+fn indication_queue_overflow_stops_node() {
     let peers = peers(1, &[]);
     let node = Host::new(NodeId(0), &peers).indications_max(5);
-    let mut node = node.start(|_| Superstitious).unwrap();
+    let mut node = node.start(|_| PanicsOn13).unwrap();
     while node.request(&to(0, 1)).is_ok() {}
     assert_eq!(node.indications().count(), 5);
-    assert!(matches!(node.stop(), Err(HostError::Unheard)));
+    assert!(matches!(node.stop(), Err(HostError::IndicationQueueFull)));
 }
 
-/// What a process did is done again, byte for byte, from its recording.
+/// Replaying a recording reproduces the node's outputs byte for byte.
 #[test]
 fn a_recording_replays() {
-    let folder = TempDir::new().unwrap();
-    let (peers, path) = (peers(2, &[]), folder.path().join("n0.recording"));
+    let dir = TempDir::new().unwrap();
+    let (peers, path) = (peers(2, &[]), dir.path().join("n0.recording"));
     let zero = Host::new(NodeId(0), &peers).recording(&path);
     let mut zero = zero.start(perfect).unwrap();
     let one = host(NodeId(1), &peers, perfect).unwrap();
@@ -311,8 +327,8 @@ fn a_recording_replays() {
     }
     zero.stop().unwrap();
     let replayed = Host::new(NodeId(0), &peers).replay(&path, perfect).unwrap();
-    assert_eq!(replayed.different, None);
+    assert_eq!(replayed.divergence, None);
     assert!(replayed.outputs >= 20, "{}", replayed.outputs);
     let other = Host::new(NodeId(1), &peers).replay(&path, perfect);
-    assert!(matches!(other, Err(HostError::OtherRecording(_))));
+    assert!(matches!(other, Err(HostError::RecordingMismatch(_))));
 }

@@ -1,4 +1,4 @@
-//! Files of secrets: made for their owner alone, and read only if that is so.
+//! Secret key files, which are created with owner-only permissions and rejected without them.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
@@ -9,13 +9,13 @@ use zeroize::Zeroizing;
 use super::error::KeyError;
 use crate::platform;
 
-/// What stands above the digits.
-pub(super) const HEAD: &[u8] = b"stormglass secret key 1\n";
+/// The first line of a key file.
+pub(super) const HEADER: &[u8] = b"stormglass secret key 1\n";
 
-/// Far more than a key takes, in bytes.
+/// Maximum size of a key file in bytes. A valid file is much smaller.
 const LEN_MAX: u64 = 256;
 
-/// All that is in the file, if it is one that only its owner can read.
+/// Returns the contents of the file after checking that only its owner can access it.
 pub(super) fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, KeyError> {
     // Check the open file rather than the path, which could be replaced in between.
     let file = open(path)?;
@@ -32,11 +32,11 @@ pub(super) fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, KeyError> {
         let mode = std::os::unix::fs::MetadataExt::mode(&metadata) & 0o7777;
         if mode & 0o077 != 0 {
             let path = path.to_owned();
-            return Err(KeyError::Readable { path, mode });
+            return Err(KeyError::InsecurePermissions { path, mode });
         }
     }
     let capacity = usize::try_from(LEN_MAX).expect("a length fits");
-    // As large as it can become: what is moved when a vector grows is not wiped.
+    // Allocate the full capacity up front, because reallocation would leave a copy that is not zeroized.
     let mut text = Zeroizing::new(Vec::with_capacity(capacity));
     file.take(LEN_MAX)
         .read_to_end(&mut text)
@@ -57,28 +57,28 @@ fn open(path: &Path) -> Result<File, KeyError> {
     let file = File::open(path);
     let path = path.to_owned();
     match file {
-        _ if path.is_symlink() => Err(KeyError::Link { path }),
+        _ if path.is_symlink() => Err(KeyError::Symlink { path }),
         Err(_) if path.is_dir() => Err(KeyError::Malformed { path }),
         file => file.map_err(|error| KeyError::io(&path, &error)),
     }
 }
 
-/// Makes a folder for its owner alone, if there is none.
-pub(super) fn make_folder(folder: &Path) -> Result<(), KeyError> {
-    platform::create_private_directory(folder).map_err(|error| KeyError::io(folder, &error))
+/// Creates a directory with owner-only permissions, unless it exists.
+pub(super) fn create_directory(directory: &Path) -> Result<(), KeyError> {
+    platform::create_private_directory(directory).map_err(|error| KeyError::io(directory, &error))
 }
 
-/// Makes durable which files are in a folder.
-pub(super) fn sync(folder: &Path) -> Result<(), KeyError> {
-    platform::sync_directory(folder).map_err(|error| KeyError::io(folder, &error))
+/// Makes the directory's entries durable.
+pub(super) fn sync(directory: &Path) -> Result<(), KeyError> {
+    platform::sync_directory(directory).map_err(|error| KeyError::io(directory, &error))
 }
 
-/// The files that were made, removed again unless all of them could be.
+/// A guard that removes the created key files on drop, unless all of them were written.
 #[derive(Debug, Default)]
-pub(super) struct Made(Vec<PathBuf>);
+pub(super) struct CreatedFiles(Vec<PathBuf>);
 
-impl Made {
-    /// Makes the file of a secret, of these digits.
+impl CreatedFiles {
+    /// Creates a key file that contains the hexadecimal `digits`.
     pub(super) fn write(&mut self, path: PathBuf, digits: &str) -> Result<(), KeyError> {
         let mut file = match platform::private_file().open(&path) {
             Ok(file) => file,
@@ -88,23 +88,23 @@ impl Made {
             Err(error) => return Err(KeyError::io(&path, &error)),
         };
         self.0.push(path.clone());
-        file.write_all(HEAD)
+        file.write_all(HEADER)
             .and_then(|()| file.write_all(digits.as_bytes()))
             .and_then(|()| file.write_all(b"\n"))
             .and_then(|()| file.sync_all())
             .map_err(|error| KeyError::io(&path, &error))
     }
 
-    /// They are complete.
+    /// Disarms the guard and keeps the files.
     pub(super) fn keep(mut self) {
         self.0.clear();
     }
 }
 
-impl Drop for Made {
+impl Drop for CreatedFiles {
     fn drop(&mut self) {
         for path in &self.0 {
-            // What stays is noticed when somebody tries again: it is not overwritten.
+            // If removal fails, the next attempt reports the leftover file instead of overwriting it.
             let _ = fs::remove_file(path);
         }
     }

@@ -1,9 +1,9 @@
-//! The secrets of processes: who makes them, and who may read them.
+//! Generation, storage and derivation of process keys.
 //!
-//! Each process has one X25519 secret, in a file of its own; all know the public keys of all. Two processes agree on the
-//! keys between them without a message: by Diffie–Hellman (RFC 7748), and HKDF-SHA-256 (RFC 5869) of what that gives, with
-//! the name of the cluster as salt and a label, the sender and the receiver as information: one key a direction. Whoever
-//! holds one secret can speak as that process, and as no other.
+//! Each process has one X25519 secret key in its own file and knows the public keys of all processes. Two processes
+//! derive one key per direction without exchanging messages. They compute a Diffie–Hellman shared secret (RFC 7748) and
+//! pass it to HKDF-SHA-256 (RFC 5869). The salt is the cluster name, and the info consists of a label, the sender and
+//! the receiver. A secret key allows its holder to authenticate as that process only.
 
 mod error;
 mod file;
@@ -25,69 +25,69 @@ use zeroize::Zeroizing;
 
 pub use error::KeyError;
 
-/// The secret of one process. It is wiped from memory when dropped.
-pub struct Secret(StaticSecret);
+/// The secret key of one process. It is zeroized when dropped.
+pub struct SecretKey(StaticSecret);
 
-/// What everybody may know of a [`Secret`]. Written as 64 hexadecimal digits.
+/// The public key of a [`SecretKey`], displayed as 64 hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PublicKey([u8; 32]);
 
-/// What keys are made for, so that no other use of a secret gives the same.
+/// Domain separation label, so that no other use of a secret key derives the same keys.
 const LABEL: &str = "stormglass link 1";
 
-impl Secret {
-    /// A new one, from the randomness of the operating system.
+impl SecretKey {
+    /// Generates a secret key from the operating system's random number generator.
     ///
     /// # Errors
-    /// If that has none.
-    pub fn generate() -> Result<Secret, KeyError> {
+    /// Fails if the random number generator is unavailable.
+    pub fn generate() -> Result<SecretKey, KeyError> {
         let mut bytes = Zeroizing::new([0; 32]);
         let filled = SysRng.try_fill_bytes(bytes.as_mut());
         filled.map_err(|error| KeyError::Random {
-            said: error.to_string(),
+            message: error.to_string(),
         })?;
-        Ok(Secret(StaticSecret::from(*bytes)))
+        Ok(SecretKey(StaticSecret::from(*bytes)))
     }
 
-    /// Reads the secret that is in a file. Nobody but its owner may be able to read it.
+    /// Reads a secret key from a file that only its owner can access.
     ///
     /// # Errors
-    /// If it cannot be read, can be read by others, is a symbolic link, or holds something else.
-    pub fn read(path: &Path) -> Result<Secret, KeyError> {
+    /// Fails if the file is unreadable, accessible to other users, a symbolic link, or not a key file.
+    pub fn read(path: &Path) -> Result<SecretKey, KeyError> {
         let text = file::read(path)?;
         let malformed = || KeyError::Malformed {
             path: path.to_owned(),
         };
-        let line = text.strip_prefix(file::HEAD).ok_or_else(malformed)?;
+        let line = text.strip_prefix(file::HEADER).ok_or_else(malformed)?;
         let line = line.strip_suffix(b"\n").unwrap_or(line);
         let mut bytes = Zeroizing::new([0; 32]);
         match mixed::decode(line, bytes.as_mut()) {
-            Ok(read) if read.len() == 32 => Ok(Secret(StaticSecret::from(*bytes))),
+            Ok(read) if read.len() == 32 => Ok(SecretKey(StaticSecret::from(*bytes))),
             _ => Err(malformed()),
         }
     }
 
-    /// What the others need to know.
+    /// Returns the corresponding public key.
     #[must_use]
     pub fn public(&self) -> PublicKey {
         PublicKey(x25519_dalek::PublicKey::from(&self.0).to_bytes())
     }
 
-    /// The name of the secret in a recording.
+    /// Returns the public key's fingerprint, which identifies this key in a recording.
     #[must_use]
     pub fn fingerprint(&self) -> String {
         self.public().fingerprint()
     }
 
-    /// The keys of `owner` with all processes of the cluster, itself among them.
+    /// Derives the pairwise keys between `owner` and every process of the cluster, including itself.
     ///
     /// # Errors
-    /// If the public key of `owner` is not that of this secret, or if one of them is such that everybody would know what
-    /// is agreed on with it.
+    /// Fails if the public key listed for `owner` does not match this secret key, or if any public key is a low-order
+    /// point, which makes the shared secret predictable.
     ///
     /// # Panics
-    /// If a process is named twice.
-    pub fn ring(
+    /// Panics if a process is listed twice.
+    pub fn derive_keyring(
         &self,
         cluster: &str,
         owner: NodeId,
@@ -96,7 +96,7 @@ impl Secret {
         let own = self.public();
         let known = all.iter().find(|(node, _)| *node == owner);
         if known.is_none_or(|(_, key)| *key != own) {
-            return Err(KeyError::NotTheirs {
+            return Err(KeyError::Mismatch {
                 node: owner,
                 fingerprint: own.fingerprint(),
             });
@@ -107,35 +107,34 @@ impl Secret {
             if !shared.was_contributory() {
                 return Err(KeyError::Weak { node: *peer });
             }
-            let agreed = Hkdf::<Sha256>::new(Some(cluster.as_bytes()), shared.as_bytes());
+            let hkdf = Hkdf::<Sha256>::new(Some(cluster.as_bytes()), shared.as_bytes());
             let pair = PairKeys {
-                sending: expanded(&agreed, owner, *peer),
-                receiving: expanded(&agreed, *peer, owner),
+                sending: derive_key(&hkdf, owner, *peer),
+                receiving: derive_key(&hkdf, *peer, owner),
             };
             keys.push((*peer, pair));
         }
-        Ok(Keyring::of_keys(owner, keys))
+        Ok(Keyring::from_keys(owner, keys))
     }
 }
 
-/// The key of one direction.
-fn expanded(agreed: &Hkdf<Sha256>, from: NodeId, to: NodeId) -> [u8; 32] {
+/// Derives the key for messages from `from` to `to`.
+fn derive_key(hkdf: &Hkdf<Sha256>, from: NodeId, to: NodeId) -> [u8; 32] {
     let mut key = [0; 32];
-    agreed
-        .expand(&encode(&(LABEL, from, to)), &mut key)
+    hkdf.expand(&encode(&(LABEL, from, to)), &mut key)
         .expect("32 bytes can be had");
     key
 }
 
-/// Names the secret without telling it.
-impl fmt::Debug for Secret {
+/// Prints only the fingerprint, never the secret key.
+impl fmt::Debug for SecretKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Secret({}, ..)", self.fingerprint())
     }
 }
 
 impl PublicKey {
-    /// The first 64 bits of its SHA-256, in hexadecimal digits: short enough to compare by eye.
+    /// Returns the first 64 bits of the key's SHA-256 hash in hexadecimal, which is short enough to compare by eye.
     #[must_use]
     pub fn fingerprint(&self) -> String {
         lower::encode_string(&Sha256::digest(self.0)[..8])
@@ -154,58 +153,59 @@ impl fmt::Debug for PublicKey {
     }
 }
 
-/// The text is not that of a public key.
+/// The error returned when a string is not a valid public key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct NoPublicKey;
+pub struct ParsePublicKeyError;
 
-impl fmt::Display for NoPublicKey {
+impl fmt::Display for ParsePublicKeyError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a public key is 64 hexadecimal digits, as keygen prints it")
+        f.write_str("a public key must be 64 hexadecimal digits, as printed by keygen")
     }
 }
 
-impl std::error::Error for NoPublicKey {}
+impl std::error::Error for ParsePublicKeyError {}
 
 impl FromStr for PublicKey {
-    type Err = NoPublicKey;
+    type Err = ParsePublicKeyError;
 
-    fn from_str(text: &str) -> Result<PublicKey, NoPublicKey> {
+    fn from_str(text: &str) -> Result<PublicKey, ParsePublicKeyError> {
         let mut bytes = [0; 32];
         let len = mixed::decode(text, &mut bytes).map_or(0, <[u8]>::len);
-        // The last bit means nothing: with it, one key would have two names.
+        // X25519 ignores the top bit. Allowing it would give one key two encodings.
         if len == 32 && bytes[31] < 0x80 {
             Ok(PublicKey(bytes))
         } else {
-            Err(NoPublicKey)
+            Err(ParsePublicKeyError)
         }
     }
 }
 
-/// The file of a process's secret, in the folder that [`generate`] was given.
+/// Returns the path of a process's key file in the directory passed to [`generate`].
 #[must_use]
-pub fn path(folder: &Path, node: NodeId) -> PathBuf {
-    folder.join(format!("node-{}.key", node.0))
+pub fn path(directory: &Path, node: NodeId) -> PathBuf {
+    directory.join(format!("node-{}.key", node.0))
 }
 
-/// Makes a secret for each process, in files that only their owner can read, and gives the public keys.
+/// Generates a secret key for each process, writes it to a file that only its owner can read, and returns the public
+/// keys.
 ///
-/// The folder is made if there is none. Either all files are new and complete, or none is left.
+/// Creates the directory if necessary. On failure, removes all files that it created.
 ///
 /// # Errors
-/// If one of the files is there already, or cannot be written.
-pub fn generate(folder: &Path, nodes: &[NodeId]) -> Result<Vec<(NodeId, PublicKey)>, KeyError> {
-    file::make_folder(folder)?;
-    let mut made = file::Made::default();
+/// Fails if a key file already exists or cannot be written.
+pub fn generate(directory: &Path, nodes: &[NodeId]) -> Result<Vec<(NodeId, PublicKey)>, KeyError> {
+    file::create_directory(directory)?;
+    let mut created = file::CreatedFiles::default();
     let mut keys = Vec::with_capacity(nodes.len());
     for node in nodes {
-        let secret = Secret::generate()?;
+        let secret = SecretKey::generate()?;
         let bytes = Zeroizing::new(secret.0.to_bytes());
         let text = Zeroizing::new(lower::encode_string(bytes.as_ref()));
-        made.write(path(folder, *node), &text)?;
+        created.write(path(directory, *node), &text)?;
         keys.push((*node, secret.public()));
     }
-    file::sync(folder)?;
-    made.keep();
+    file::sync(directory)?;
+    created.keep();
     Ok(keys)
 }
 

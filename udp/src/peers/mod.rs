@@ -1,4 +1,4 @@
-//! Who is where: the addresses and public keys of a cluster, in a file that all its processes read.
+//! The peers file, which lists the addresses and public keys of a cluster. Every process reads it.
 //!
 //! ```
 //! let text = r#"(
@@ -23,10 +23,11 @@ use ron::extensions::Extensions;
 use serde::Deserialize;
 use sim_core::kernel::id::NodeId;
 
-use crate::keys::{NoPublicKey, PublicKey};
+use crate::keys::{ParsePublicKeyError, PublicKey};
 use crate::text;
 
-/// The processes of a cluster: numbered `0..n`, all with addresses of one family, all with keys or none.
+/// The processes of a cluster. Their ids are `0..n`, their addresses belong to one address family, and either all or
+/// none of them have keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Peers {
     cluster: String,
@@ -37,75 +38,75 @@ pub struct Peers {
 /// One process of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Peer {
-    /// Its number.
+    /// The node id.
     pub id: NodeId,
-    /// Where it receives.
+    /// The address on which the process listens.
     pub address: SocketAddr,
-    /// Whose messages to take for its own, if messages are sealed.
+    /// The public key, if messages are authenticated.
     pub key: Option<PublicKey>,
 }
 
-/// Why a file of peers cannot be used.
+/// An error from loading a peers file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PeersError {
-    /// It cannot be read.
+    /// The file cannot be read.
     Io {
-        /// Where it is.
+        /// Path of the file.
         path: PathBuf,
-        /// What the operating system said, as a kind.
+        /// The kind of I/O error.
         kind: io::ErrorKind,
-        /// What it said, in words.
-        said: String,
+        /// The error message.
+        message: String,
     },
-    /// It is not written as it should be.
+    /// The file has a syntax error.
     Syntax {
-        /// Where it is.
+        /// Path of the file.
         path: PathBuf,
-        /// The line, from 1.
+        /// Line number, starting at 1.
         line: usize,
-        /// The character of that line, from 1.
+        /// Column in characters, starting at 1.
         column: usize,
-        /// What is wrong.
-        said: String,
+        /// The error message.
+        message: String,
     },
-    /// What it says makes no sense.
-    Meaning {
-        /// Where it is.
+    /// The file parses but contains an invalid value.
+    Invalid {
+        /// Path of the file.
         path: PathBuf,
-        /// What is wrong, and the field in which it is.
-        mistake: Mistake,
+        /// The invalid field and the reason.
+        field_error: PeerFieldError,
     },
 }
 
-/// A field that makes no sense.
+/// A validation error in one field of a peers file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mistake {
-    /// The field, as `peers[1].address`.
+pub struct PeerFieldError {
+    /// Path of the field, such as `peers[1].address`.
     pub field: String,
-    /// What is wrong with it.
-    pub said: String,
+    /// The error message.
+    pub message: String,
 }
 
-/// The longest file that is read, in bytes.
+/// Maximum file size in bytes.
 const LEN_MAX: u64 = 1 << 20;
-/// The longest name of a cluster, in bytes.
+/// Maximum length of a cluster name in bytes.
 const NAME_MAX: usize = 64;
-/// The longest complaint of the parser that is repeated, in characters.
-const SAID_MAX: usize = 200;
+/// Length in characters at which parser error messages are truncated.
+const ERROR_LEN_MAX: usize = 200;
 
-/// The file as it is written.
+/// The contents of the file before validation.
 #[derive(Deserialize)]
 #[serde(rename = "Peers", deny_unknown_fields)]
-struct Written {
+struct RawPeers {
     cluster: String,
     #[serde(default)]
     multicast: Option<String>,
-    peers: Vec<WrittenPeer>,
+    peers: Vec<RawPeer>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename = "Peer", deny_unknown_fields)]
-struct WrittenPeer {
+struct RawPeer {
     id: u32,
     address: String,
     #[serde(default)]
@@ -113,15 +114,15 @@ struct WrittenPeer {
 }
 
 impl Peers {
-    /// Reads a file.
+    /// Reads and validates a peers file.
     ///
     /// # Errors
-    /// If it cannot be read, or says something that makes no sense.
+    /// Fails if the file is unreadable or invalid.
     pub fn read(path: &Path) -> Result<Peers, PeersError> {
         let failed = |error: io::Error| PeersError::Io {
             path: path.to_owned(),
             kind: error.kind(),
-            said: error.to_string(),
+            message: error.to_string(),
         };
         let mut bytes = Vec::new();
         let file = File::open(path).map_err(failed)?;
@@ -129,8 +130,8 @@ impl Peers {
             .read_to_end(&mut bytes)
             .map_err(failed)?;
         if bytes.len() > usize::try_from(LEN_MAX).expect("a length fits") {
-            let said = format!("a file of peers has at most {LEN_MAX} bytes");
-            return Err(failed(io::Error::new(io::ErrorKind::FileTooLarge, said)));
+            let message = format!("a peers file must be at most {LEN_MAX} bytes");
+            return Err(failed(io::Error::new(io::ErrorKind::FileTooLarge, message)));
         }
         match std::str::from_utf8(&bytes) {
             Ok(text) => Peers::parse(text, path),
@@ -141,41 +142,41 @@ impl Peers {
                     path: path.to_owned(),
                     line: good.matches('\n').count() + 1,
                     column: last.chars().count() + 1,
-                    said: "this is not UTF-8".to_owned(),
+                    message: "invalid UTF-8".to_owned(),
                 })
             }
         }
     }
 
-    /// Reads a text, of which errors say that it stands at `path`.
+    /// Parses and validates `text`. `path` is used only in error messages.
     ///
     /// # Errors
-    /// If it says something that makes no sense.
+    /// Fails on a syntax error or an invalid value.
     pub fn parse(text: &str, path: &Path) -> Result<Peers, PeersError> {
         let options = ron::Options::default().with_default_extension(Extensions::IMPLICIT_SOME);
-        let written: Written = options.from_str(text).map_err(|error| PeersError::Syntax {
+        let raw: RawPeers = options.from_str(text).map_err(|error| PeersError::Syntax {
             path: path.to_owned(),
             line: error.span.start.line,
             column: error.span.start.col,
-            said: text::cut(&error.code.to_string(), SAID_MAX),
+            message: text::truncate_and_escape(&error.code.to_string(), ERROR_LEN_MAX),
         })?;
-        written.meant().map_err(|mistake| PeersError::Meaning {
+        raw.validate().map_err(|field_error| PeersError::Invalid {
             path: path.to_owned(),
-            mistake,
+            field_error,
         })
     }
 
-    /// A cluster of these processes, in any order.
+    /// Creates a cluster from `peers`, which may be in any order.
     ///
     /// # Errors
-    /// If they do not go together: see [`Peers`].
+    /// Fails if a value is invalid or the peers violate the invariants of [`Peers`].
     pub fn new(
         cluster: &str,
         multicast: Option<SocketAddr>,
         peers: &[Peer],
-    ) -> Result<Peers, Mistake> {
+    ) -> Result<Peers, PeerFieldError> {
         check_name(cluster)?;
-        check_together(peers)?;
+        check_peers(peers)?;
         if let Some(group) = multicast {
             check_group(group, peers)?;
         }
@@ -188,21 +189,21 @@ impl Peers {
         })
     }
 
-    /// A cluster on this host: at 127.0.0.1, from `port` on, in the order of the numbers.
+    /// Creates a cluster on 127.0.0.1 in which each process listens on `port` plus its id.
     ///
     /// # Errors
-    /// If there are not enough ports, or see [`Peers`].
+    /// Fails if a port would exceed 65535 or the peers violate the invariants of [`Peers`].
     pub fn local(
         cluster: &str,
         port: u16,
         keys: &[(NodeId, Option<PublicKey>)],
-    ) -> Result<Peers, Mistake> {
+    ) -> Result<Peers, PeerFieldError> {
         let mut peers = Vec::with_capacity(keys.len());
-        for (at, (id, key)) in keys.iter().enumerate() {
+        for (index, (id, key)) in keys.iter().enumerate() {
             let port = u32::from(port).checked_add(id.0);
             let port = port.and_then(|port| u16::try_from(port).ok());
             let port =
-                port.ok_or_else(|| mistake(at, "address", "there is no port left for it"))?;
+                port.ok_or_else(|| field_error(index, "address", "the port number exceeds 65535"))?;
             peers.push(Peer {
                 id: *id,
                 address: (Ipv4Addr::LOCALHOST, port).into(),
@@ -212,31 +213,31 @@ impl Peers {
         Peers::new(cluster, None, &peers)
     }
 
-    /// The name of the cluster.
+    /// Returns the cluster name.
     #[must_use]
     pub fn cluster(&self) -> &str {
         &self.cluster
     }
 
-    /// The group to which messages for all are sent, if there is one.
+    /// Returns the multicast group for broadcasts, if any.
     #[must_use]
     pub const fn multicast(&self) -> Option<SocketAddr> {
         self.multicast
     }
 
-    /// The processes, in the order of their numbers: the first has number 0.
+    /// Returns the processes, indexed by node id.
     #[must_use]
     pub fn peers(&self) -> &[Peer] {
         &self.peers
     }
 
-    /// Their addresses, in the same order.
+    /// Returns the addresses, indexed by node id.
     #[must_use]
     pub fn addresses(&self) -> Vec<SocketAddr> {
         self.peers.iter().map(|peer| peer.address).collect()
     }
 
-    /// All public keys, if messages are sealed.
+    /// Returns all public keys, or `None` if messages are not authenticated.
     #[must_use]
     pub fn keys(&self) -> Option<Vec<(NodeId, PublicKey)>> {
         let key = |peer: &Peer| Some((peer.id, peer.key?));
@@ -244,10 +245,10 @@ impl Peers {
     }
 }
 
-/// The text of the file.
+/// Formats the cluster as a peers file.
 impl fmt::Display for Peers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The name has no character that means something in a text: see `check_name`.
+        // The name needs no escaping; see `check_name`.
         writeln!(f, "(\n    cluster: \"{}\",", self.cluster)?;
         if let Some(group) = self.multicast {
             writeln!(f, "    multicast: \"{group}\",")?;
@@ -264,14 +265,15 @@ impl fmt::Display for Peers {
     }
 }
 
-impl Written {
-    fn meant(self) -> Result<Peers, Mistake> {
+impl RawPeers {
+    fn validate(self) -> Result<Peers, PeerFieldError> {
         let mut peers = Vec::with_capacity(self.peers.len());
-        for (at, peer) in self.peers.iter().enumerate() {
-            let field = format!("peers[{at}].address");
+        for (index, peer) in self.peers.iter().enumerate() {
+            let field = format!("peers[{index}].address");
             let key = peer.key.as_deref().map(|key| {
-                let wrong =
-                    |error: NoPublicKey| mistake(at, "key", &quoted(key, &error.to_string()));
+                let wrong = |error: ParsePublicKeyError| {
+                    field_error(index, "key", &quoted(key, &error.to_string()))
+                };
                 key.parse().map_err(wrong)
             });
             peers.push(Peer {
@@ -286,151 +288,158 @@ impl Written {
     }
 }
 
-fn address(field: &str, text: &str) -> Result<SocketAddr, Mistake> {
-    text.parse().map_err(|_| Mistake {
+fn address(field: &str, text: &str) -> Result<SocketAddr, PeerFieldError> {
+    text.parse().map_err(|_| PeerFieldError {
         field: field.to_owned(),
-        said: quoted(
+        message: quoted(
             text,
-            "an address is one like 10.0.0.1:4000 or [fd00::1]:4000: numbers, no names",
+            "expected an IP address and port, such as 10.0.0.1:4000 or [fd00::1]:4000; host names are not supported",
         ),
     })
 }
 
-fn quoted(text: &str, said: &str) -> String {
-    format!("`{}`: {said}", text::shown(text))
+fn quoted(text: &str, message: &str) -> String {
+    format!("`{}`: {message}", text::sanitize(text))
 }
 
-fn mistake(at: usize, field: &str, said: &str) -> Mistake {
-    Mistake {
-        field: format!("peers[{at}].{field}"),
-        said: said.to_owned(),
+fn field_error(index: usize, field: &str, message: &str) -> PeerFieldError {
+    PeerFieldError {
+        field: format!("peers[{index}].{field}"),
+        message: message.to_owned(),
     }
 }
 
-fn check_name(name: &str) -> Result<(), Mistake> {
+fn check_name(name: &str) -> Result<(), PeerFieldError> {
     let fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | '/' | ' ');
     if !name.is_empty() && name.len() <= NAME_MAX && name.chars().all(fits) {
         return Ok(());
     }
-    let said = format!(
-        "a name is 1 to {NAME_MAX} characters long, of letters, digits, spaces and any of - _ . /"
+    let message = format!(
+        "a name must have 1 to {NAME_MAX} characters: letters, digits, spaces or any of - _ . /"
     );
-    Err(Mistake {
+    Err(PeerFieldError {
         field: "cluster".to_owned(),
-        said: quoted(name, &said),
+        message: quoted(name, &message),
     })
 }
 
-/// That the numbers are complete, addresses can be sent to, and nothing is given twice.
-fn check_together(peers: &[Peer]) -> Result<(), Mistake> {
+/// Checks that the ids are contiguous, the addresses are valid, and no id, address or key is duplicated.
+fn check_peers(peers: &[Peer]) -> Result<(), PeerFieldError> {
     let Some(first) = peers.first() else {
-        return Err(Mistake {
+        return Err(PeerFieldError {
             field: "peers".to_owned(),
-            said: "there is nobody in the cluster".to_owned(),
+            message: "the cluster must have at least one peer".to_owned(),
         });
     };
     let mut ids = BTreeMap::new();
     let mut addresses = BTreeMap::new();
     let mut keys = BTreeMap::new();
-    for (at, peer) in peers.iter().enumerate() {
+    for (index, peer) in peers.iter().enumerate() {
         if peer.id.index() >= peers.len() {
             let last = peers.len() - 1;
-            let said = format!(
-                "{} is too high: {} peers have the numbers 0 to {last}",
+            let message = format!(
+                "{} is out of range: with a peer count of {}, IDs must be 0 to {last}",
                 peer.id.0,
                 peers.len()
             );
-            return Err(mistake(at, "id", &said));
+            return Err(field_error(index, "id", &message));
         }
-        if let Some(other) = ids.insert(peer.id, at) {
-            let said = format!("{} is the number of peers[{other}] already", peer.id.0);
-            return Err(mistake(at, "id", &said));
+        if let Some(other) = ids.insert(peer.id, index) {
+            let message = format!("ID {} is already used by peers[{other}]", peer.id.0);
+            return Err(field_error(index, "id", &message));
         }
-        check_address(peer.address)
-            .map_err(|said| mistake(at, "address", &quoted(&peer.address.to_string(), said)))?;
+        check_address(peer.address).map_err(|message| {
+            field_error(
+                index,
+                "address",
+                &quoted(&peer.address.to_string(), message),
+            )
+        })?;
         if peer.address.is_ipv4() != first.address.is_ipv4() {
-            let said = "IPv4 and IPv6 do not go together: peers[0] has the other";
-            let said = quoted(&peer.address.to_string(), said);
-            return Err(mistake(at, "address", &said));
+            let message = "cannot mix IPv4 and IPv6: peers[0] uses the other version";
+            let message = quoted(&peer.address.to_string(), message);
+            return Err(field_error(index, "address", &message));
         }
-        if let Some(other) = addresses.insert(peer.address, at) {
-            let said = format!("{} is the address of peers[{other}] already", peer.address);
-            return Err(mistake(at, "address", &said));
+        if let Some(other) = addresses.insert(peer.address, index) {
+            let message = format!("{} is already used by peers[{other}]", peer.address);
+            return Err(field_error(index, "address", &message));
         }
         if peer.key.is_some() != first.key.is_some() {
             let (with, without) = match peer.key {
-                Some(_) => (at, 0),
-                None => (0, at),
+                Some(_) => (index, 0),
+                None => (0, index),
             };
-            let said = format!("all have a key or none has one: peers[{with}] has, this one not");
-            return Err(mistake(without, "key", &said));
+            let message = format!("missing key: peers[{with}] has a key, so every peer needs one");
+            return Err(field_error(without, "key", &message));
         }
         if let Some(key) = peer.key
-            && let Some(other) = keys.insert(key, at)
+            && let Some(other) = keys.insert(key, index)
         {
-            let said = format!("it is the key of peers[{other}] already");
-            return Err(mistake(at, "key", &said));
+            let message = format!("this key is already used by peers[{other}]");
+            return Err(field_error(index, "key", &message));
         }
     }
     Ok(())
 }
 
-/// That an address is that of one socket.
+/// Checks that `address` is a unicast address that peers can send to.
 fn check_address(address: SocketAddr) -> Result<(), &'static str> {
     let ip = address.ip();
     if address.port() == 0 {
-        return Err("port 0 is nobody's");
+        return Err("port 0 is not allowed");
     }
     if ip.is_unspecified() {
-        return Err("this is no address that others could send to");
+        return Err("peers cannot send to the unspecified address");
     }
     if ip.is_multicast() || ip == IpAddr::V4(Ipv4Addr::BROADCAST) {
-        return Err("this is the address of many; a group goes under `multicast`");
+        return Err("expected a unicast address; put a multicast group in the `multicast` field");
     }
     if ip != ip.to_canonical() {
-        return Err("this is IPv4 written as IPv6; write it as IPv4");
+        return Err("IPv4-mapped IPv6 addresses are not supported; use the IPv4 address");
     }
     Ok(())
 }
 
-fn check_group(group: SocketAddr, peers: &[Peer]) -> Result<(), Mistake> {
-    let said = if !group.ip().is_multicast() {
-        "this is no multicast address: 224.0.0.0 to 239.255.255.255, or ff00::/8"
+fn check_group(group: SocketAddr, peers: &[Peer]) -> Result<(), PeerFieldError> {
+    let message = if !group.ip().is_multicast() {
+        "expected a multicast address: 224.0.0.0 to 239.255.255.255, or ff00::/8"
     } else if group.port() == 0 {
-        "port 0 is nobody's"
+        "port 0 is not allowed"
     } else if group.is_ipv4() != peers[0].address.is_ipv4() {
-        "IPv4 and IPv6 do not go together: the peers have the other"
+        "cannot mix IPv4 and IPv6: the peers use the other version"
     } else {
         return Ok(());
     };
-    Err(Mistake {
+    Err(PeerFieldError {
         field: "multicast".to_owned(),
-        said: quoted(&group.to_string(), said),
+        message: quoted(&group.to_string(), message),
     })
 }
 
-impl fmt::Display for Mistake {
+impl fmt::Display for PeerFieldError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.field, self.said)
+        write!(f, "{}: {}", self.field, self.message)
     }
 }
 
 impl fmt::Display for PeersError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            PeersError::Io { path, said, .. } => write!(f, "{}: {said}", text::path(path)),
+            PeersError::Io { path, message, .. } => write!(f, "{}: {message}", text::path(path)),
             PeersError::Syntax {
                 path,
                 line,
                 column,
-                said,
-            } => write!(f, "{}:{line}:{column}: {said}", text::path(path)),
-            PeersError::Meaning { path, mistake } => write!(f, "{}: {mistake}", text::path(path)),
+                message,
+            } => write!(f, "{}:{line}:{column}: {message}", text::path(path)),
+            PeersError::Invalid { path, field_error } => {
+                write!(f, "{}: {field_error}", text::path(path))
+            }
         }
     }
 }
 
-impl std::error::Error for Mistake {}
+impl std::error::Error for PeerFieldError {}
 impl std::error::Error for PeersError {}
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ fn parse(text: &str) -> Result<Peers, PeersError> {
     Peers::parse(text, Path::new("peers.ron"))
 }
 
-fn said(text: &str) -> String {
+fn error_message(text: &str) -> String {
     let said = parse(text).unwrap_err().to_string();
     assert!(
         said.len() < 600 && !said.contains(char::is_control),
@@ -21,7 +21,7 @@ fn said(text: &str) -> String {
 }
 
 #[test]
-fn reads_what_it_writes() {
+fn display_and_parse_round_trip() {
     let text = format!(
         "(
     cluster: \"demo\",
@@ -51,7 +51,7 @@ fn reads_what_it_writes() {
 }
 
 #[test]
-fn keygen_has_something_to_write() {
+fn local_cluster_uses_consecutive_ports() {
     let keys = [0, 1].map(|at| (NodeId(at), KEYS[at as usize].parse().ok()));
     let peers = Peers::local("demo", 41000, &keys).unwrap();
     assert_eq!(peers.peers()[1].address.to_string(), "127.0.0.1:41001");
@@ -59,14 +59,14 @@ fn keygen_has_something_to_write() {
     let full = Peers::local("demo", 65535, &keys).unwrap_err();
     assert_eq!(
         full.to_string(),
-        "peers[1].address: there is no port left for it"
+        "peers[1].address: the port number exceeds 65535"
     );
 }
 
-/// A mistake of writing has a place; ours to check is that it comes through, not what the parser calls it.
+/// Checks only that syntax errors have a location. Their wording comes from the parser.
 #[test]
-fn mistakes_of_writing_have_a_place() {
-    for (text, place) in [
+fn syntax_errors_have_a_location() {
+    for (text, location) in [
         ("", "peers.ron:1:1: "),
         (
             "(\n    cluster: \"demo\",\n    peers: [\n",
@@ -91,17 +91,17 @@ fn mistakes_of_writing_have_a_place() {
         ("(cluster: \"d\", peers: [(id: 0)])", "peers.ron:1:"),
         ("(cluster: \"d\", peers: []) 8", "peers.ron:1:"),
     ] {
-        let said = said(text);
-        assert!(said.starts_with(place), "{text}: {said}");
+        let said = error_message(text);
+        assert!(said.starts_with(location), "{text}: {said}");
     }
     let long = format!("(cluster: \"demo\", {}\u{1b}: 8)", "x".repeat(5000));
-    said(&long);
-    said(&"[".repeat(200_000));
+    error_message(&long);
+    error_message(&"[".repeat(200_000));
 }
 
 #[test]
-fn mistakes_of_meaning_name_the_field() {
-    let of = |peers: &str| said(&format!("(cluster: \"demo\", peers: [{peers}])"));
+fn validation_errors_name_the_field() {
+    let of = |peers: &str| error_message(&format!("(cluster: \"demo\", peers: [{peers}])"));
     let two = |first: &str, second: &str| {
         of(&format!(
             "(id: 0, address: \"{first}\"), (id: 1, address: \"{second}\")"
@@ -114,45 +114,45 @@ fn mistakes_of_meaning_name_the_field() {
     };
     let key = |key: &str| format!(", key: \"{key}\"");
     let group = |group: &str| {
-        said(&format!(
+        error_message(&format!(
             "(cluster: \"demo\", multicast: \"{group}\", peers: [(id: 0, address: \"1.1.1.1:1\")])"
         ))
     };
     let name = |name: &str| {
-        said(&format!(
+        error_message(&format!(
             "(cluster: \"{name}\", peers: [(id: 0, address: \"1.1.1.1:1\")])"
         ))
     };
     let good = "1.1.1.1:1";
     for (said, expected) in [
-        (of(""), "peers: there is nobody"),
+        (of(""), "peers: the cluster must have at least one peer"),
         (
             of("(id: 1, address: \"1.1.1.1:1\")"),
-            "peers[0].id: 1 is too high: 1 peers have the numbers 0 to 0",
+            "peers[0].id: 1 is out of range: with a peer count of 1, IDs must be 0 to 0",
         ),
         (
             of("(id: 0, address: \"1.1.1.1:1\"), (id: 0, address: \"1.1.1.2:1\")"),
-            "peers[1].id: 0 is the number of peers[0] already",
+            "peers[1].id: ID 0 is already used by peers[0]",
         ),
         (
             two(good, good),
-            "peers[1].address: 1.1.1.1:1 is the address of peers[0] already",
+            "peers[1].address: 1.1.1.1:1 is already used by peers[0]",
         ),
         (
             two(good, "[fd00::1]:1"),
-            "peers[1].address: `[fd00::1]:1`: IPv4 and IPv6 do not",
+            "peers[1].address: `[fd00::1]:1`: cannot mix IPv4 and IPv6",
         ),
         (
             two("localhost:1", good),
-            "peers[0].address: `localhost:1`: an address is",
+            "peers[0].address: `localhost:1`: expected an IP address",
         ),
         (
             two("1.1.1.1", good),
-            "peers[0].address: `1.1.1.1`: an address is",
+            "peers[0].address: `1.1.1.1`: expected an IP address",
         ),
         (
             two("\\u{1b}[2J", good),
-            "peers[0].address: `\\u{1b}[2J`: an",
+            "peers[0].address: `\\u{1b}[2J`: expected",
         ),
         (
             two("1.1.1.1:0", good),
@@ -160,52 +160,49 @@ fn mistakes_of_meaning_name_the_field() {
         ),
         (
             two(good, "0.0.0.0:1"),
-            "peers[1].address: `0.0.0.0:1`: this is no address",
+            "peers[1].address: `0.0.0.0:1`: peers cannot send to the unspecified address",
         ),
         (
             two(good, "[::]:1"),
-            "peers[1].address: `[::]:1`: this is no address",
+            "peers[1].address: `[::]:1`: peers cannot send to the unspecified address",
         ),
         (
             two(good, "224.0.0.1:1"),
-            "peers[1].address: `224.0.0.1:1`: this is the address of many",
+            "peers[1].address: `224.0.0.1:1`: expected a unicast address",
         ),
-        (
-            two(good, "255.255.255.255:1"),
-            "this is the address of many",
-        ),
+        (two(good, "255.255.255.255:1"), "expected a unicast address"),
         (
             two("[::ffff:1.1.1.1]:1", good),
-            "this is IPv4 written as IPv6",
+            "IPv4-mapped IPv6 addresses are not supported",
         ),
         (
             keys(&key(KEYS[0]), ""),
-            "peers[1].key: all have a key or none has one: peers[0] has",
+            "peers[1].key: missing key: peers[0] has",
         ),
         (
             keys("", &key(KEYS[0])),
-            "peers[0].key: all have a key or none has one: peers[1] has",
+            "peers[0].key: missing key: peers[1] has",
         ),
         (
             keys(&key(KEYS[0]), &key(KEYS[0])),
-            "peers[1].key: it is the key of peers[0] already",
+            "peers[1].key: this key is already used by peers[0]",
         ),
         (
             keys(&key("abc"), &key(KEYS[0])),
-            "peers[0].key: `abc`: a public key is 64",
+            "peers[0].key: `abc`: a public key must be 64",
         ),
         (keys(&key(&"g".repeat(64)), ""), "peers[0].key: `ggg"),
         (
             group("1.1.1.2:1"),
-            "multicast: `1.1.1.2:1`: this is no multicast address",
+            "multicast: `1.1.1.2:1`: expected a multicast address",
         ),
         (group("239.1.1.1:0"), "multicast: `239.1.1.1:0`: port 0"),
         (
             group("[ff15::1]:1"),
-            "multicast: `[ff15::1]:1`: IPv4 and IPv6 do not",
+            "multicast: `[ff15::1]:1`: cannot mix IPv4 and IPv6",
         ),
-        (group("x"), "multicast: `x`: an address is"),
-        (name(""), "cluster: ``: a name is 1 to 64"),
+        (group("x"), "multicast: `x`: expected an IP address"),
+        (name(""), "cluster: ``: a name must have 1 to 64"),
         (name(&"x".repeat(65)), "cluster: `xxx"),
         (name("a\\nb"), "cluster: `a\\u{a}b`"),
         (name("\\u{202e}"), "cluster: `\\u{202e}`"),
@@ -217,28 +214,28 @@ fn mistakes_of_meaning_name_the_field() {
 
 #[test]
 fn files_that_cannot_be_read_are_errors() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("peers.ron");
-    let said = |path: &Path| Peers::read(path).unwrap_err().to_string();
-    assert!(said(&path).contains("(os error 2)"));
-    assert!(said(folder.path()).contains("directory"));
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("peers.ron");
+    let error_message = |path: &Path| Peers::read(path).unwrap_err().to_string();
+    assert!(error_message(&path).contains("(os error 2)"));
+    assert!(error_message(directory.path()).contains("directory"));
     std::fs::write(&path, b"(\n  cluster: \"\xff").unwrap();
     assert!(
-        said(&path).ends_with(":2:13: this is not UTF-8"),
+        error_message(&path).ends_with(":2:13: invalid UTF-8"),
         "{}",
-        said(&path)
+        error_message(&path)
     );
     std::fs::write(&path, vec![b' '; 2 << 20]).unwrap();
-    assert!(said(&path).ends_with("at most 1048576 bytes"));
+    assert!(error_message(&path).ends_with("at most 1048576 bytes"));
     let peers = Peers::local("demo", 41000, &[(NodeId(0), None)]).unwrap();
     std::fs::write(&path, peers.to_string()).unwrap();
     assert_eq!(Peers::read(&path), Ok(peers));
 }
 
 proptest! {
-    /// Whatever is in the file, it is read or refused in a line that can be shown.
+    /// Any input either parses or produces a short, printable, single-line error.
     #[test]
-    fn no_file_is_a_panic(at in 0..200_usize, with in any::<char>()) {
+    fn parsing_never_panics(at in 0..200_usize, with in any::<char>()) {
         let mut text: Vec<char> = Peers::local("demo", 41000, &[(NodeId(0), None), (NodeId(1), None)])
             .unwrap()
             .to_string()
@@ -248,8 +245,8 @@ proptest! {
         text[at] = with;
         let text: String = text.into_iter().collect();
         if let Err(error) = parse(&text) {
-            let said = error.to_string();
-            prop_assert!(said.len() < 1000 && !said.contains(char::is_control), "{said}");
+            let error_message = error.to_string();
+            prop_assert!(error_message.len() < 1000 && !error_message.contains(char::is_control), "{error_message}");
         }
     }
 }

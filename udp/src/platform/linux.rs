@@ -64,14 +64,14 @@ pub(super) fn kernel_drops<'a>(sockets: impl Iterator<Item = &'a UdpSocket>) -> 
 }
 
 fn drops_in(table: &str, inodes: &[u64]) -> u64 {
-    let ours = table.lines().skip(1).filter_map(row);
+    let ours = table.lines().skip(1).filter_map(parse_row);
     ours.filter(|(inode, _)| inodes.contains(inode))
         .map(|(_, drops)| drops)
         .sum()
 }
 
-/// Inode and drops of one row.
-fn row(line: &str) -> Option<(u64, u64)> {
+/// Parses the inode and the drop count from one row of a socket table.
+fn parse_row(line: &str) -> Option<(u64, u64)> {
     let mut columns = line.split_ascii_whitespace();
     let inode = columns.nth(9)?.parse().ok()?;
     let drops = columns.nth(2)?.parse().ok()?;
@@ -82,7 +82,7 @@ fn row(line: &str) -> Option<(u64, u64)> {
 mod tests {
     use super::*;
 
-    /// Columns as Linux prints them, so that a wrong count of columns is found without provoking drops.
+    /// A table in the kernel's format, which catches a wrong column index without provoking real drops.
     const TABLE: &str = "\
    sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode ref pointer drops
   309: 0100007F:9C41 00000000:0000 07 00000000:00001E00 00:00000000 00000000     0        0 44161 2 00000000b6f4a2d1 17
@@ -91,7 +91,7 @@ mod tests {
 ";
 
     #[test]
-    fn adds_up_the_drops_of_our_sockets() {
+    fn sums_drops_of_own_sockets() {
         assert_eq!(drops_in(TABLE, &[44161, 44162]), 21);
         assert_eq!(drops_in(TABLE, &[1]), 0);
         assert_eq!(drops_in("", &[44161]), 0);

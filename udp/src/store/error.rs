@@ -1,4 +1,4 @@
-//! What can be wrong with a store, and what to do about it.
+//! Storage errors, with hints on how to fix them.
 
 use std::fmt;
 use std::io;
@@ -9,61 +9,61 @@ use sim_core::kernel::id::NodeId;
 use super::Owner;
 use crate::text;
 
-/// Why a store cannot be opened or changed.
+/// An error from opening or modifying a store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StoreError {
-    /// There is no file, and the processes are said to have run before.
+    /// The file does not exist, although the processes have run before.
     Missing {
-        /// Where it should be.
+        /// The expected path of the file.
         path: PathBuf,
     },
-    /// There is a file, and the processes are said to have never run.
+    /// The file exists, although a new one was requested.
     Exists {
-        /// Where it is.
+        /// Path of the file.
         path: PathBuf,
     },
-    /// Another program has it open.
+    /// Another process has the file open.
     InUse {
-        /// Where it is.
+        /// Path of the file.
         path: PathBuf,
     },
-    /// It belongs to somebody else.
-    Foreign {
-        /// Where it is.
+    /// The file belongs to another cluster, program or set of processes.
+    OwnerMismatch {
+        /// Path of the file.
         path: PathBuf,
-        /// What differs: the cluster, the program or the processes.
+        /// The attribute that differs: the cluster, the program or the processes.
         what: &'static str,
-        /// What the caller wanted.
+        /// The value that the caller expected.
         expected: String,
-        /// What the file says.
+        /// The value in the file.
         found: String,
     },
-    /// It does not hold what was committed.
-    Damaged {
-        /// Where it is.
+    /// The file is corrupted.
+    Corrupted {
+        /// Path of the file.
         path: PathBuf,
-        /// What was noticed first.
+        /// The first inconsistency found.
         why: String,
     },
-    /// The operating system refused something.
+    /// An I/O operation failed.
     Io {
-        /// Where it is.
+        /// Path of the file.
         path: PathBuf,
-        /// What it said, as a kind.
+        /// The kind of I/O error.
         kind: io::ErrorKind,
-        /// What it said, in words.
-        said: String,
+        /// The error message.
+        message: String,
     },
-    /// A process has been started as often as can be counted.
+    /// A process has run out of incarnation numbers.
     Exhausted {
-        /// Where its storage is.
+        /// Path of the file.
         path: PathBuf,
         /// The process.
         node: NodeId,
     },
-    /// An earlier call has failed, and nothing is certain since.
+    /// An earlier call failed, so the state of the file is unknown.
     Failed {
-        /// Where it is.
+        /// Path of the file.
         path: PathBuf,
     },
 }
@@ -73,47 +73,47 @@ impl fmt::Display for StoreError {
         match self {
             StoreError::Missing { path } => write!(
                 f,
-                "{}: there is no stable storage here. If these nodes have never run, say --fresh; if they have, they must \
-                 not forget it: give the path of their storage, or say --lost where the protocol allows them to forget",
+                "{}: no stable storage found. If these nodes have never run, pass --fresh. Otherwise, specify the \
+                    path of their storage, or pass --lost if the protocol tolerates state loss",
                 text::path(path)
             ),
             StoreError::Exists { path } => write!(
                 f,
-                "{0}: there is stable storage here already. Without --fresh or --lost the nodes go on with it; to let them \
-                 forget all, remove it first: rm '{0}'",
+                "{0}: stable storage already exists. To resume from it, omit --fresh and --lost. To discard all \
+                    state, remove it first: rm '{0}'",
                 text::path(path)
             ),
             StoreError::InUse { path } => write!(
                 f,
-                "{}: another program has this open. Stop it, or give another path",
+                "{}: the file is locked by another process. Stop that process or use a different path",
                 text::path(path)
             ),
-            StoreError::Foreign {
+            StoreError::OwnerMismatch {
                 path,
                 what,
                 expected,
                 found,
             } => write!(
                 f,
-                "{}: this is the storage of another {what}: of {found}, not of {expected}. Give the path of the right one",
+                "{}: this storage belongs to a different {what}: found {found}, expected {expected}. Specify the correct path",
                 text::path(path)
             ),
-            StoreError::Damaged { path, why } => write!(
+            StoreError::Corrupted { path, why } => write!(
                 f,
-                "{}: this storage is damaged: {why}. Bring it back from a copy; if there is none, remove it, and say --lost \
-                 where the protocol allows its nodes to forget",
+                "{}: the storage is corrupt: {why}. Restore it from a backup. If there is no backup and the \
+                    protocol tolerates state loss, remove it and pass --lost",
                 text::path(path)
             ),
-            StoreError::Io { path, said, .. } => write!(f, "{}: {said}", text::path(path)),
+            StoreError::Io { path, message, .. } => write!(f, "{}: {message}", text::path(path)),
             StoreError::Exhausted { path, node } => write!(
                 f,
-                "{}: {node} is in its life {}, which is as far as lives are counted",
+                "{}: {node} has reached the maximum incarnation number, {}",
                 text::path(path),
                 u32::MAX
             ),
             StoreError::Failed { path } => write!(
                 f,
-                "{}: an earlier error left open what is stored. Start again",
+                "{}: an earlier error left the storage in an unknown state. Restart the node",
                 text::path(path)
             ),
         }
@@ -122,58 +122,58 @@ impl fmt::Display for StoreError {
 
 impl std::error::Error for StoreError {}
 
-/// An error of a call inside, which does not know the path.
+/// An internal error that does not yet carry the path.
 #[derive(Debug)]
-pub(super) enum Failure {
+pub(super) enum InternalError {
     Missing,
     Exists,
     InUse,
-    Foreign {
+    OwnerMismatch {
         what: &'static str,
         expected: String,
         found: String,
     },
-    Damaged(String),
+    Corrupted(String),
     Io(io::Error),
 }
 
-/// What a call inside gives.
-pub(super) type Within<T> = Result<T, Failure>;
+/// The result of an internal operation.
+pub(super) type InternalResult<T> = Result<T, InternalError>;
 
-impl Failure {
-    pub(super) fn damaged(why: &str) -> Failure {
-        Failure::Damaged(why.to_owned())
+impl InternalError {
+    pub(super) fn corrupted(why: &str) -> InternalError {
+        InternalError::Corrupted(why.to_owned())
     }
 
-    /// The same, with the path.
-    pub(super) fn of(self, path: &Path) -> StoreError {
+    /// Converts the error into a [`StoreError`] for `path`.
+    pub(super) fn with_path(self, path: &Path) -> StoreError {
         let path = path.to_owned();
         match self {
-            Failure::Missing => StoreError::Missing { path },
-            Failure::Exists => StoreError::Exists { path },
-            Failure::InUse => StoreError::InUse { path },
-            Failure::Foreign {
+            InternalError::Missing => StoreError::Missing { path },
+            InternalError::Exists => StoreError::Exists { path },
+            InternalError::InUse => StoreError::InUse { path },
+            InternalError::OwnerMismatch {
                 what,
                 expected,
                 found,
-            } => StoreError::Foreign {
+            } => StoreError::OwnerMismatch {
                 path,
                 what,
                 expected,
                 found,
             },
-            Failure::Damaged(why) => StoreError::Damaged { path, why },
-            Failure::Io(error) => StoreError::Io {
+            InternalError::Corrupted(why) => StoreError::Corrupted { path, why },
+            InternalError::Io(error) => StoreError::Io {
                 path,
                 kind: error.kind(),
-                said: error.to_string(),
+                message: error.to_string(),
             },
         }
     }
 }
 
-/// What differs first between the owner that is wanted and the one that a file names.
-pub(super) fn foreign(expected: &Owner, found: &Owner) -> Option<Failure> {
+/// Returns the first difference between the expected owner and the one recorded in the file.
+pub(super) fn owner_mismatch(expected: &Owner, found: &Owner) -> Option<InternalError> {
     let names = |nodes: &[NodeId]| {
         let names: Vec<String> = nodes.iter().map(ToString::to_string).collect();
         names.join(", ")
@@ -186,43 +186,43 @@ pub(super) fn foreign(expected: &Owner, found: &Owner) -> Option<Failure> {
     let (what, expected, found) = all
         .into_iter()
         .find(|(_, expected, found)| expected != found)?;
-    let shown = |text: &str| format!("`{}`", text::shown(text));
-    Some(Failure::Foreign {
+    let shown = |text: &str| format!("`{}`", text::sanitize(text));
+    Some(InternalError::OwnerMismatch {
         what,
         expected: shown(&expected),
         found: shown(&found),
     })
 }
 
-impl From<io::Error> for Failure {
-    fn from(error: io::Error) -> Failure {
-        Failure::Io(error)
+impl From<io::Error> for InternalError {
+    fn from(error: io::Error) -> InternalError {
+        InternalError::Io(error)
     }
 }
 
-impl From<redb::Error> for Failure {
-    fn from(error: redb::Error) -> Failure {
+impl From<redb::Error> for InternalError {
+    fn from(error: redb::Error) -> InternalError {
         match error {
             redb::Error::Io(error) if error.kind() == io::ErrorKind::InvalidData => {
-                Failure::damaged("it is empty, or no database")
+                InternalError::corrupted("the file is empty or not a database")
             }
-            // What should be there lies behind the end of the file.
+            // The expected data lies past the end of the file.
             redb::Error::Io(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
-                Failure::damaged("its end is missing")
+                InternalError::corrupted("the file is truncated")
             }
-            redb::Error::Io(error) => Failure::Io(error),
-            redb::Error::DatabaseAlreadyOpen => Failure::InUse,
-            other => Failure::Damaged(text::shown(&other.to_string())),
+            redb::Error::Io(error) => InternalError::Io(error),
+            redb::Error::DatabaseAlreadyOpen => InternalError::InUse,
+            other => InternalError::Corrupted(text::sanitize(&other.to_string())),
         }
     }
 }
 
-/// The errors of single calls are all parts of [`redb::Error`].
+/// Implements `From` for redb's specific error types by converting through [`redb::Error`].
 macro_rules! through {
     ($($part:ident)*) => {
-        $(impl From<redb::$part> for Failure {
-            fn from(error: redb::$part) -> Failure {
-                Failure::from(redb::Error::from(error))
+        $(impl From<redb::$part> for InternalError {
+            fn from(error: redb::$part) -> InternalError {
+                InternalError::from(redb::Error::from(error))
             }
         })*
     };

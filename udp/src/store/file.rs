@@ -1,4 +1,4 @@
-//! The file of a database: made, locked, and looked through before anything in it is believed.
+//! Creation, locking and integrity checking of the database file.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -13,47 +13,50 @@ use std::time::Duration;
 use redb::backends::FileBackend;
 use redb::{Builder, Database, StorageBackend};
 
-use super::error::{Failure, Within};
+use super::error::{InternalError, InternalResult};
 use crate::platform;
 
-/// How much of a database is kept in memory, in bytes. It is written to far more than it is read.
-const CACHE: usize = 8 << 20;
+/// Size of the database cache in bytes. It is small because writes far outnumber reads.
+const CACHE_BYTES: usize = 8 << 20;
 
-/// Makes an empty file where none is.
-pub(super) fn make(path: &Path) -> Within<File> {
+/// Creates an empty file. Fails if the file exists.
+pub(super) fn create(path: &Path) -> InternalResult<File> {
     let file = OpenOptions::new()
         .read(true)
         .write(true)
         .create_new(true)
         .open(path);
     file.map_err(|error| match error.kind() {
-        io::ErrorKind::AlreadyExists => Failure::Exists,
-        _ => Failure::Io(error),
+        io::ErrorKind::AlreadyExists => InternalError::Exists,
+        _ => InternalError::Io(error),
     })
 }
 
-/// Makes a database in an empty file.
-pub(super) fn fill(file: File) -> Within<Database> {
+/// Initializes a database in an empty file.
+pub(super) fn initialize(file: File) -> InternalResult<Database> {
     // Wait for the lock, then let the backend take it; see `open`.
     lock(&file)?;
     file.unlock()?;
-    over(FileBackend::new(file)?)
+    with_backend(FileBackend::new(file)?)
 }
 
-/// A database in what `bytes` holds, or a new one if that is nothing.
-pub(super) fn over(bytes: impl StorageBackend) -> Within<Database> {
-    Ok(builder().create_with_backend(Steady(bytes))?)
+/// Opens the database in the backend `bytes`, or creates one if the backend is empty.
+pub(super) fn with_backend(bytes: impl StorageBackend) -> InternalResult<Database> {
+    Ok(builder().create_with_backend(SyncOnResize(bytes))?)
 }
 
-/// Opens a database of which every page matches its checksum and which `checked` approves of.
+/// Opens a database after verifying all page checksums and running `validate` on it.
 ///
-/// Opening a database after a crash changes its file. So all is tried first on what would become of it, in memory: a file
-/// that is refused stays as it was found.
-pub(super) fn open(path: &Path, checked: impl Fn(&Database) -> Within<()>) -> Within<Database> {
+/// Crash recovery modifies the file. The checks therefore run on an in-memory overlay first, so that a rejected file is
+/// left unchanged.
+pub(super) fn open(
+    path: &Path,
+    checked: impl Fn(&Database) -> InternalResult<()>,
+) -> InternalResult<Database> {
     let file = OpenOptions::new().read(true).write(true).open(path);
     let file = file.map_err(|error| match error.kind() {
-        io::ErrorKind::NotFound => Failure::Missing,
-        _ => Failure::Io(error),
+        io::ErrorKind::NotFound => InternalError::Missing,
+        _ => InternalError::Io(error),
     })?;
     lock(&file)?;
     let verified = verify(&file, checked);
@@ -61,19 +64,19 @@ pub(super) fn open(path: &Path, checked: impl Fn(&Database) -> Within<()>) -> Wi
     // the file itself, which Windows refuses even to the handle that already holds the lock.
     file.unlock()?;
     verified?;
-    shielded(|| over(FileBackend::new(file)?))
+    catch_corruption(|| with_backend(FileBackend::new(file)?))
 }
 
 /// Checks a locked database file without modifying it.
-fn verify(file: &File, checked: impl Fn(&Database) -> Within<()>) -> Within<()> {
-    look_at_head(file)?;
+fn verify(file: &File, checked: impl Fn(&Database) -> InternalResult<()>) -> InternalResult<()> {
+    validate_header(file)?;
     // Locks are mandatory on Windows, so a handle that was opened separately could not read.
-    let aside = Aside::of(file.try_clone()?)?;
-    shielded(|| {
+    let aside = Overlay::of(file.try_clone()?)?;
+    catch_corruption(|| {
         let mut database = builder().create_with_backend(aside)?;
-        // That it repaired what a crash has left is well; what cannot be repaired is an error.
+        // A successful repair after a crash is fine. Only unrepairable damage is an error.
         if let Err(error) = database.check_integrity() {
-            // It would try to commit when it is dropped, and panic about its state.
+            // Dropping the database would attempt a commit and panic.
             std::mem::forget(database);
             return Err(error.into());
         }
@@ -81,89 +84,96 @@ fn verify(file: &File, checked: impl Fn(&Database) -> Within<()>) -> Within<()> 
     })
 }
 
-/// The database takes what it reads for what it wrote, and panics if that makes no sense.
-fn shielded<T>(read: impl FnOnce() -> Within<T>) -> Within<T> {
-    catch_unwind(AssertUnwindSafe(read))
-        .unwrap_or_else(|_| Err(Failure::damaged("what it says makes no sense")))
+/// Runs `read` and converts a panic into a corruption error. redb trusts the file's contents and panics on invalid
+/// data.
+fn catch_corruption<T>(read: impl FnOnce() -> InternalResult<T>) -> InternalResult<T> {
+    catch_unwind(AssertUnwindSafe(read)).unwrap_or_else(|_| {
+        Err(InternalError::corrupted(
+            "the database contents are invalid",
+        ))
+    })
 }
 
-/// Makes durable that there is a file of this name.
-pub(super) fn sync_folder(path: &Path) -> Within<()> {
-    let folder = match path.parent() {
-        Some(folder) if folder != Path::new("") => folder,
+/// Syncs the parent directory, so that the file's directory entry is durable.
+pub(super) fn sync_parent_directory(path: &Path) -> InternalResult<()> {
+    let directory = match path.parent() {
+        Some(directory) if directory != Path::new("") => directory,
         _ => Path::new("."),
     };
-    Ok(platform::sync_directory(folder)?)
+    Ok(platform::sync_directory(directory)?)
 }
 
 fn builder() -> Builder {
     let mut builder = Builder::new();
-    builder.set_cache_size(CACHE);
+    builder.set_cache_size(CACHE_BYTES);
     builder
 }
 
-/// Before the first look: what another program is changing cannot be judged.
+/// Locks the file, so that no other process modifies it during verification.
 ///
-/// It waits half a second at most: a child process that is just starting still holds the locks of files that its parent has closed.
+/// Waits up to half a second, because a child process that is just starting still holds the locks of files that its
+/// parent has closed.
 #[expect(
     clippy::disallowed_methods,
     reason = "a store is opened before the loop begins"
 )]
-fn lock(file: &File) -> Within<()> {
+fn lock(file: &File) -> InternalResult<()> {
     for _ in 0..50 {
         match file.try_lock() {
             Ok(()) => return Ok(()),
             Err(TryLockError::WouldBlock) => thread::sleep(Duration::from_millis(10)),
-            Err(TryLockError::Error(error)) => return Err(Failure::Io(error)),
+            Err(TryLockError::Error(error)) => return Err(InternalError::Io(error)),
         }
     }
-    Err(Failure::InUse)
+    Err(InternalError::InUse)
 }
 
-/// What the database has no checksum of, and would panic about: the first bytes of the file, and its length.
+/// Validates the file header and length. redb does not checksum them and panics if they are invalid.
 ///
-/// Numbers are little-endian: at 12 the bytes of a page, at 16 the pages before each region, at 20 the pages of a full
-/// region, at 24 how many of those there are, at 28 the pages of the last one, which is not full.
-fn look_at_head(mut file: &File) -> Within<()> {
+/// The header fields are little-endian. Their offsets are 12 (page size), 16 (header pages per region), 20 (pages per
+/// full region), 24 (number of full regions) and 28 (pages in the trailing partial region).
+fn validate_header(mut file: &File) -> InternalResult<()> {
     const MAGIC: &[u8] = b"redb\x1a\x0a\xa9\x0d\x0a";
     const PAGE: u64 = 4096;
     const REGION_PAGES: u64 = 1 << 20;
     let len = file.metadata()?.len();
     if len == 0 {
-        return Err(Failure::damaged("it is empty"));
+        return Err(InternalError::corrupted("the file is empty"));
     }
     let mut head = [0; 32];
     if len < PAGE {
-        return Err(Failure::damaged("its end is missing"));
+        return Err(InternalError::corrupted("the file is truncated"));
     }
     file.rewind()?;
     file.read_exact(&mut head)?;
     if !head.starts_with(MAGIC) {
-        return Err(Failure::damaged("it is no database"));
+        return Err(InternalError::corrupted("the file is not a database"));
     }
     let number = |at: usize| {
         let bytes = [head[at], head[at + 1], head[at + 2], head[at + 3]];
         u64::from(u32::from_le_bytes(bytes))
     };
     if (number(12), number(16), number(20)) != (PAGE, 0, REGION_PAGES) {
-        return Err(Failure::damaged("what it says of its pages makes no sense"));
+        return Err(InternalError::corrupted(
+            "the page layout in the header is invalid",
+        ));
     }
-    // Numbers of 32 bits: this stays below 2^64.
+    // The fields are 32 bits wide, so this cannot overflow.
     let pages = 1 + number(24) * REGION_PAGES + number(28);
     if pages > len.div_ceil(PAGE) || len % PAGE != 0 {
-        return Err(Failure::damaged("its end is missing"));
+        return Err(InternalError::corrupted("the file is truncated"));
     }
     Ok(())
 }
 
-/// A file of which the length is on disk before anything is written that relies on it.
+/// A storage backend that syncs after every change of the file length.
 ///
-/// The database writes its new length into its head first and syncs both together. If only the head arrives, it takes
-/// the file for cut.
+/// redb writes the new length to its header and syncs the header and the length together. If a crash persists only the
+/// header, redb considers the file truncated.
 #[derive(Debug)]
-struct Steady<B>(B);
+struct SyncOnResize<B>(B);
 
-impl<B: StorageBackend> StorageBackend for Steady<B> {
+impl<B: StorageBackend> StorageBackend for SyncOnResize<B> {
     fn len(&self) -> io::Result<u64> {
         self.0.len()
     }
@@ -190,68 +200,73 @@ impl<B: StorageBackend> StorageBackend for Steady<B> {
     }
 }
 
-/// A file that is only read: what is written to it stays in memory.
+/// A copy-on-write overlay that reads from a file and keeps all writes in memory.
 #[derive(Debug)]
-struct Aside {
+struct Overlay {
     file: File,
-    changed: Mutex<Changed>,
+    changed: Mutex<OverlayChanges>,
 }
 
-/// What would be in a file by now.
+/// The in-memory changes of an overlay.
 #[derive(Debug)]
-struct Changed {
+struct OverlayChanges {
     len: u64,
-    /// The pages that were written to, by their number.
+    /// Modified pages, keyed by page number.
     pages: BTreeMap<u64, Vec<u8>>,
 }
 
-/// The unit in which changes are kept, in bytes.
-const UNIT: u64 = 4096;
+/// Page size of the overlay, in bytes.
+const OVERLAY_PAGE_SIZE: u64 = 4096;
 
-impl Aside {
-    fn of(file: File) -> io::Result<Aside> {
+impl Overlay {
+    fn of(file: File) -> io::Result<Overlay> {
         let len = file.metadata()?.len();
-        let changed = Mutex::new(Changed {
+        let changed = Mutex::new(OverlayChanges {
             len,
             pages: BTreeMap::new(),
         });
-        Ok(Aside { file, changed })
+        Ok(Overlay { file, changed })
     }
 
-    /// A panic in between is a refusal of the whole file anyway.
-    fn changed(&self) -> MutexGuard<'_, Changed> {
+    /// Locks the changes. Poisoning is ignored, because any panic rejects the whole file.
+    fn changed(&self) -> MutexGuard<'_, OverlayChanges> {
         self.changed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A page as the file has it; behind its end are zeros.
+    /// Reads a page from the underlying file, padded with zeros past the end.
     fn page(&self, number: u64) -> io::Result<Vec<u8>> {
-        let unit = usize::try_from(UNIT).expect("a page fits");
+        let unit = usize::try_from(OVERLAY_PAGE_SIZE).expect("the page size fits in a usize");
         let (mut file, mut page) = (&self.file, Vec::with_capacity(unit));
-        file.seek(SeekFrom::Start(number * UNIT))?;
-        file.take(UNIT).read_to_end(&mut page)?;
+        file.seek(SeekFrom::Start(number * OVERLAY_PAGE_SIZE))?;
+        file.take(OVERLAY_PAGE_SIZE).read_to_end(&mut page)?;
         page.resize(unit, 0);
         Ok(page)
     }
 }
 
-/// The parts of a range of bytes, by page: its number, where in the page, where in the range.
-fn parts(
+/// Splits a byte range at page boundaries. Yields the page number, the range within the page and the range within the
+/// buffer.
+fn split_by_page(
     offset: u64,
     len: usize,
 ) -> impl Iterator<Item = (u64, std::ops::Range<usize>, std::ops::Range<usize>)> {
-    let unit = usize::try_from(UNIT).expect("a page fits");
+    let unit = usize::try_from(OVERLAY_PAGE_SIZE).expect("a page fits");
     let mut done = 0;
     std::iter::from_fn(move || {
         let at = offset + u64::try_from(done).expect("a length fits");
-        let start = usize::try_from(at % UNIT).expect("a page fits");
+        let start = usize::try_from(at % OVERLAY_PAGE_SIZE).expect("a page fits");
         let count = (unit - start).min(len - done);
-        let part = (at / UNIT, start..start + count, done..done + count);
+        let part = (
+            at / OVERLAY_PAGE_SIZE,
+            start..start + count,
+            done..done + count,
+        );
         done += count;
         (count > 0).then_some(part)
     })
 }
 
-impl StorageBackend for Aside {
+impl StorageBackend for Overlay {
     fn len(&self) -> io::Result<u64> {
         Ok(self.changed().len)
     }
@@ -262,10 +277,10 @@ impl StorageBackend for Aside {
         if end.is_none_or(|end| end > changed.len) {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        for (number, here, there) in parts(offset, out.len()) {
+        for (number, in_page, in_buffer) in split_by_page(offset, out.len()) {
             match changed.pages.get(&number) {
-                Some(page) => out[there].copy_from_slice(&page[here]),
-                None => out[there].copy_from_slice(&self.page(number)?[here]),
+                Some(page) => out[in_buffer].copy_from_slice(&page[in_page]),
+                None => out[in_buffer].copy_from_slice(&self.page(number)?[in_page]),
             }
         }
         Ok(())
@@ -282,12 +297,12 @@ impl StorageBackend for Aside {
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         let mut changed = self.changed();
-        for (number, here, there) in parts(offset, data.len()) {
+        for (number, in_page, in_buffer) in split_by_page(offset, data.len()) {
             let page = match changed.pages.entry(number) {
                 Entry::Occupied(page) => page.into_mut(),
-                Entry::Vacant(place) => place.insert(self.page(number)?),
+                Entry::Vacant(entry) => entry.insert(self.page(number)?),
             };
-            page[here].copy_from_slice(&data[there]);
+            page[in_page].copy_from_slice(&data[in_buffer]);
         }
         Ok(())
     }

@@ -1,17 +1,17 @@
-//! Stable storage in an embedded database: one file for the processes of one loop.
+//! Stable storage in an embedded database, with one file for all processes of an event loop.
 //!
-//! A process has a snapshot and, in order, the writes since. Which cluster, program and processes a file belongs to stands
-//! in it, and how often each of them has been started. What cannot be what was committed last is refused: a process that
-//! has forgotten is worse than one that does not start.
+//! Each process has a snapshot and an ordered log of later writes. The file also records its cluster, program and
+//! processes, and each process's incarnation. A file that may not hold the last commit is rejected, because a process
+//! that has lost state is more dangerous than one that does not start.
 //!
-//! **A life is never begun twice**, not even from an older copy of the file: the number of a process's next life is at least
-//! what the host's clock says (`clock::life`). The others would take a life with a number that they know for the one that
-//! they have heard, and drop what it says.
+//! **Incarnation numbers are never reused**, even if the file is restored from an older copy. The next incarnation
+//! number is at least a value derived from the host's clock. If a number were reused, peers would mistake the new
+//! incarnation for the old one and drop its messages.
 //!
-//! **A commit is two transactions**, the second without a change. The database keeps two roots and goes back to the older
-//! if the newer does not match its checksum, as after a crash in the middle of a commit. It could not tell that from a
-//! byte that has rotted, and would forget the last commit silently. Once the second transaction is on disk, both roots
-//! lead to the same data.
+//! **Each commit consists of two transactions**, and the second is empty. The database keeps two roots and falls back
+//! to the older one if the newer one fails its checksum, as it does after a crash during a commit. It cannot
+//! distinguish that case from bit rot, so it would silently lose the last commit. Once the second transaction is
+//! durable, both roots point to the same data.
 
 mod error;
 mod file;
@@ -25,30 +25,30 @@ use redb::{
 };
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::wire::{decode, encode};
-use sim_core::sim::Life;
+use sim_core::sim::BootState;
 
 use crate::clock;
 
 pub use error::StoreError;
-use error::{Failure, Within};
+use error::{InternalError, InternalResult};
 
-/// The stable storage of the processes of one loop.
+/// Stable storage for the processes of one event loop.
 ///
-/// After an error of a call that changes something, the file may or may not hold the change, and the store refuses all
-/// further calls: what a failed sync has left on the disk is not to be guessed. Open it again.
+/// If a mutating call fails, the file may or may not contain the change. The store then rejects all further calls,
+/// because the disk state after a failed sync is unknown. Reopen the store to continue.
 #[derive(Debug)]
 pub struct Store {
     path: PathBuf,
     database: Database,
-    rows: BTreeMap<NodeId, Row>,
-    /// Written and not committed, in order.
+    rows: BTreeMap<NodeId, NodeMetadata>,
+    /// Uncommitted writes, in order.
     pending: Vec<(NodeId, Vec<u8>)>,
     failed: bool,
-    /// No life but the very first has a lower number.
-    life_min: u32,
+    /// Lower bound on every incarnation number except a process's first.
+    min_incarnation: u32,
 }
 
-/// Whom a file belongs to.
+/// The cluster and program that own a storage file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
     /// The name of the cluster.
@@ -57,54 +57,55 @@ pub struct Identity {
     pub program: String,
 }
 
-/// What the caller knows of the past.
+/// The mode in which to open a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Opening {
-    /// These processes have never run: the file is made, and must not be there yet.
+pub enum OpenMode {
+    /// The processes have never run. Creates the file, which must not exist.
     Fresh,
-    /// They may have: the file must be there.
+    /// The processes may have run before. The file must exist.
     Existing,
-    /// They have, and what they had stored is lost: the file is made, and must not be there. They are new to the others.
+    /// The processes have run before but lost their storage. Creates the file, which must not exist. Peers see new
+    /// incarnations.
     Lost,
 }
 
-/// What is known of a process without reading its data.
+/// Per-process metadata.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Row {
-    /// The least number of the next life; 0 if none has begun.
-    lives: u32,
-    /// The number of the first write behind the snapshot.
+struct NodeMetadata {
+    /// Lower bound on the next incarnation number, or 0 if the process has never started.
+    next_incarnation: u32,
+    /// Sequence number of the first write after the snapshot.
     first: u64,
-    /// The number of the next write.
+    /// Sequence number of the next write.
     next: u64,
     has_snapshot: bool,
 }
 
-/// The layout of the tables. Raised whenever a file of before could be misread.
+/// Version of the table layout. Increment it whenever an older file could be misread.
 const FORMAT: u32 = 1;
 
 const META: TableDefinition<&str, &[u8]> = TableDefinition::new("meta");
 const OWNER: &str = "owner";
-/// By process: lives, first, next, whether there is a snapshot.
+/// Metadata by process: next incarnation, first write, next write, and whether a snapshot exists.
 const NODES: TableDefinition<u32, (u32, u64, u64, bool)> = TableDefinition::new("nodes");
 const SNAPSHOTS: TableDefinition<u32, &[u8]> = TableDefinition::new("snapshots");
-/// By process and number.
+/// Writes, keyed by process and sequence number.
 const WRITES: TableDefinition<(u32, u64), &[u8]> = TableDefinition::new("writes");
 
-/// What stands under [`OWNER`].
+/// The value stored under [`OWNER`]: format version, cluster, program and processes.
 type Owner = (u32, String, String, Vec<NodeId>);
 
 impl Store {
-    /// Opens the file, or makes it. No other process can have it open at the same time.
+    /// Opens or creates the file and locks it exclusively.
     ///
     /// # Errors
-    /// If the file is not what the caller expects: missing, already there, damaged, of another cluster, program or set of
-    /// processes. It is read and checked as a whole.
+    /// Fails if the file is unexpectedly missing or present, is corrupted, or belongs to another cluster, program or
+    /// set of processes. The whole file is read and verified.
     pub fn open(
         path: &Path,
         identity: &Identity,
         nodes: &[NodeId],
-        opening: Opening,
+        opening: OpenMode,
     ) -> Result<Store, StoreError> {
         let mut sorted = nodes.to_vec();
         sorted.sort();
@@ -117,32 +118,32 @@ impl Store {
             sorted,
         );
         let opened = match opening {
-            Opening::Fresh => Store::fresh(path, &owner, 0),
-            Opening::Lost => Store::fresh(path, &owner, 1),
-            Opening::Existing => Store::existing(path, &owner),
+            OpenMode::Fresh => Store::fresh(path, &owner, 0),
+            OpenMode::Lost => Store::fresh(path, &owner, 1),
+            OpenMode::Existing => Store::existing(path, &owner),
         };
-        opened.map_err(|failure| failure.of(path))
+        opened.map_err(|failure| failure.with_path(path))
     }
 
-    /// Starts the next life of a process: its new incarnation is durable when this returns, and never was before.
+    /// Starts the next incarnation of a process. The incarnation number has never been used and is durable on return.
     ///
-    /// What was written and not committed is committed with it.
+    /// Also commits all pending writes.
     ///
     /// # Errors
-    /// If it cannot be stored, or if there are no further incarnations.
-    pub fn begin_life(&mut self, node: NodeId) -> Result<Life, StoreError> {
-        let lives = self.begin_lives(&[node])?;
+    /// Fails if the commit fails or the incarnation numbers are exhausted.
+    pub fn begin_incarnation(&mut self, node: NodeId) -> Result<BootState, StoreError> {
+        let lives = self.begin_incarnations(&[node])?;
         Ok(lives.into_iter().next().expect("a life was begun"))
     }
 
-    /// The same for several processes, in one commit.
+    /// Starts the next incarnation of several processes in one commit.
     ///
     /// # Errors
-    /// As [`Store::begin_life`]; no life has begun then.
-    pub fn begin_lives(&mut self, nodes: &[NodeId]) -> Result<Vec<Life>, StoreError> {
-        let next = |node: &NodeId| match self.row(*node).lives {
+    /// See [`Store::begin_incarnation`]. On error, no incarnation has started.
+    pub fn begin_incarnations(&mut self, nodes: &[NodeId]) -> Result<Vec<BootState>, StoreError> {
+        let next = |node: &NodeId| match self.metadata(*node).next_incarnation {
             0 => 0,
-            least => least.max(self.life_min),
+            least => least.max(self.min_incarnation),
         };
         let incarnations: Vec<u32> = nodes.iter().map(next).collect();
         for (node, incarnation) in nodes.iter().zip(&incarnations) {
@@ -153,38 +154,38 @@ impl Store {
         }
         self.transact(|_, rows| {
             for (node, incarnation) in nodes.iter().zip(&incarnations) {
-                row_of(rows, *node).lives = incarnation + 1;
+                metadata_mut(rows, *node).next_incarnation = incarnation + 1;
             }
             Ok(())
         })?;
-        let life = |(node, incarnation): (&NodeId, u32)| {
+        let boot_state = |(node, incarnation): (&NodeId, u32)| {
             self.read(*node, incarnation)
-                .map_err(|failure| failure.of(&self.path))
+                .map_err(|failure| failure.with_path(&self.path))
         };
-        nodes.iter().zip(incarnations).map(life).collect()
+        nodes.iter().zip(incarnations).map(boot_state).collect()
     }
 
-    /// A process that is running has begun this life. Durable on return.
+    /// Records that a running process has started `incarnation`. Durable on return.
     ///
     /// # Errors
-    /// If that cannot be stored.
-    pub fn lives_on(&mut self, node: NodeId, incarnation: u32) -> Result<(), StoreError> {
+    /// Fails if the commit fails.
+    pub fn record_incarnation(&mut self, node: NodeId, incarnation: u32) -> Result<(), StoreError> {
         self.transact(|_, rows| {
-            row_of(rows, node).lives = incarnation.saturating_add(1);
+            metadata_mut(rows, node).next_incarnation = incarnation.saturating_add(1);
             Ok(())
         })
     }
 
-    /// Adds a write of a process to the next commit; it is not durable before.
+    /// Buffers a write for a process. The write becomes durable with the next commit.
     pub fn write(&mut self, node: NodeId, bytes: &[u8]) {
         assert!(self.rows.contains_key(&node), "{node} is not stored here");
         self.pending.push((node, bytes.to_vec()));
     }
 
-    /// Makes all writes since the last commit durable, all or none of them. Costs nothing if there are none.
+    /// Atomically makes all pending writes durable. Does no I/O if there are none.
     ///
     /// # Errors
-    /// If they cannot be stored.
+    /// Fails if the writes cannot be persisted.
     pub fn commit(&mut self) -> Result<(), StoreError> {
         if self.pending.is_empty() && !self.failed {
             return Ok(());
@@ -192,64 +193,69 @@ impl Store {
         self.transact(|_, _| Ok(()))
     }
 
-    /// How many writes of a process stand behind its snapshot, committed or not.
+    /// Returns the number of writes since the process's snapshot, including uncommitted ones.
     #[must_use]
     pub fn writes(&self, node: NodeId) -> u64 {
-        let row = self.row(node);
+        let row = self.metadata(node);
         let pending = self.pending.iter().filter(|(of, _)| *of == node).count();
         row.next - row.first + u64::try_from(pending).expect("a count fits")
     }
 
-    /// Puts a snapshot in the place of all that a process has written so far, committed or not. Durable on return.
+    /// Replaces all writes of a process, including uncommitted ones, with a snapshot. Durable on return.
     ///
     /// # Errors
-    /// If it cannot be stored.
+    /// Fails if the commit fails.
     pub fn compact(&mut self, node: NodeId, snapshot: &[u8]) -> Result<(), StoreError> {
         self.transact(|tables, rows| {
-            tables.forget_writes(node, row_of(rows, node))?;
+            tables.delete_writes(node, metadata_mut(rows, node))?;
             tables.snapshots.insert(node.0, snapshot)?;
-            row_of(rows, node).has_snapshot = true;
+            metadata_mut(rows, node).has_snapshot = true;
             Ok(())
         })
     }
 
-    /// Forgets what a process has stored, as if its disk had been replaced. It keeps its incarnation. Durable on return.
+    /// Erases a process's data, as if its disk had been replaced, but keeps its incarnation number. Durable on return.
     ///
     /// # Errors
-    /// If that cannot be stored.
-    pub fn lose(&mut self, node: NodeId) -> Result<(), StoreError> {
+    /// Fails if the commit fails.
+    pub fn erase(&mut self, node: NodeId) -> Result<(), StoreError> {
         self.transact(|tables, rows| {
-            tables.forget_writes(node, row_of(rows, node))?;
+            tables.delete_writes(node, metadata_mut(rows, node))?;
             tables.snapshots.remove(node.0)?;
-            row_of(rows, node).has_snapshot = false;
+            metadata_mut(rows, node).has_snapshot = false;
             Ok(())
         })
     }
 
-    fn row(&self, node: NodeId) -> &Row {
+    fn metadata(&self, node: NodeId) -> &NodeMetadata {
         self.rows
             .get(&node)
             .unwrap_or_else(|| panic!("{node} is not stored here"))
     }
 
-    /// A new file for processes of which the next life has at least this number.
-    fn fresh(path: &Path, owner: &Owner, lives: u32) -> Within<Store> {
-        let file = file::make(path)?;
-        let filled =
-            file::fill(file).and_then(|database| Store::filled(path, database, owner, lives));
-        let synced = filled.and_then(|store| file::sync_folder(path).map(|()| store));
+    /// Creates a new file, with the given lower bound on each process's next incarnation number.
+    fn fresh(path: &Path, owner: &Owner, lives: u32) -> InternalResult<Store> {
+        let file = file::create(path)?;
+        let filled = file::initialize(file)
+            .and_then(|database| Store::initialize(path, database, owner, lives));
+        let synced = filled.and_then(|store| file::sync_parent_directory(path).map(|()| store));
         if synced.is_err() {
-            // It has never been of use, and would be in the way of the next attempt.
+            // The file was never used and would block the next attempt.
             let _ = fs::remove_file(path);
         }
         synced
     }
 
-    /// Makes a store of an empty database.
-    fn filled(path: &Path, database: Database, owner: &Owner, lives: u32) -> Within<Store> {
-        let row = Row {
-            lives,
-            ..Row::default()
+    /// Initializes a store in an empty database.
+    fn initialize(
+        path: &Path,
+        database: Database,
+        owner: &Owner,
+        next_incarnation: u32,
+    ) -> InternalResult<Store> {
+        let row = NodeMetadata {
+            next_incarnation,
+            ..NodeMetadata::default()
         };
         let rows: BTreeMap<_, _> = owner.3.iter().map(|node| (*node, row)).collect();
         let change = begin(&database)?;
@@ -258,37 +264,41 @@ impl Store {
             meta.insert(OWNER, encode(owner).as_slice())?;
             let mut tables = Tables::of(&change)?;
             for (node, row) in &rows {
-                tables.nodes.insert(node.0, row.stored())?;
+                tables.nodes.insert(node.0, row.to_tuple())?;
             }
         }
         change.commit()?;
-        confirm(&database)?;
-        Ok(Store::over(path, database, rows))
+        commit_empty(&database)?;
+        Ok(Store::from_database(path, database, rows))
     }
 
-    fn existing(path: &Path, owner: &Owner) -> Within<Store> {
+    fn existing(path: &Path, owner: &Owner) -> InternalResult<Store> {
         let database = file::open(path, |database| stored(database, owner).map(drop))?;
         let rows = stored(&database, owner)?;
-        // The crash may have been between the two transactions of a commit.
-        confirm(&database)?;
-        Ok(Store::over(path, database, rows))
+        // A crash may have occurred between the two transactions of a commit.
+        commit_empty(&database)?;
+        Ok(Store::from_database(path, database, rows))
     }
 
-    fn over(path: &Path, database: Database, rows: BTreeMap<NodeId, Row>) -> Store {
+    fn from_database(
+        path: &Path,
+        database: Database,
+        rows: BTreeMap<NodeId, NodeMetadata>,
+    ) -> Store {
         Store {
             path: path.to_owned(),
             database,
             rows,
             pending: Vec::new(),
             failed: false,
-            life_min: clock::life(),
+            min_incarnation: clock::min_incarnation(),
         }
     }
 
-    /// Commits what is pending and then `change`, together.
+    /// Commits the pending writes, followed by `change`, in one transaction.
     fn transact(
         &mut self,
-        change: impl FnOnce(&mut Tables<'_>, &mut BTreeMap<NodeId, Row>) -> Within<()>,
+        change: impl FnOnce(&mut Tables<'_>, &mut BTreeMap<NodeId, NodeMetadata>) -> InternalResult<()>,
     ) -> Result<(), StoreError> {
         if self.failed {
             return Err(StoreError::Failed {
@@ -297,48 +307,48 @@ impl Store {
         }
         self.failed = true;
         let mut rows = self.rows.clone();
-        let done = self.changed(&mut rows, change);
-        done.map_err(|failure| failure.of(&self.path))?;
+        let done = self.commit_change(&mut rows, change);
+        done.map_err(|failure| failure.with_path(&self.path))?;
         self.failed = false;
         self.rows = rows;
         self.pending.clear();
         Ok(())
     }
 
-    fn changed(
+    fn commit_change(
         &self,
-        rows: &mut BTreeMap<NodeId, Row>,
-        change: impl FnOnce(&mut Tables<'_>, &mut BTreeMap<NodeId, Row>) -> Within<()>,
-    ) -> Within<()> {
+        rows: &mut BTreeMap<NodeId, NodeMetadata>,
+        change: impl FnOnce(&mut Tables<'_>, &mut BTreeMap<NodeId, NodeMetadata>) -> InternalResult<()>,
+    ) -> InternalResult<()> {
         let transaction = begin(&self.database)?;
         {
             let mut tables = Tables::of(&transaction)?;
             for (node, bytes) in &self.pending {
-                let row = row_of(rows, *node);
+                let row = metadata_mut(rows, *node);
                 tables.writes.insert((node.0, row.next), bytes.as_slice())?;
                 row.next += 1;
             }
             change(&mut tables, rows)?;
             for (node, row) in rows.iter().filter(|(node, row)| self.rows[node] != **row) {
-                tables.nodes.insert(node.0, row.stored())?;
+                tables.nodes.insert(node.0, row.to_tuple())?;
             }
         }
         transaction.commit()?;
-        confirm(&self.database)
+        commit_empty(&self.database)
     }
 
-    /// What a process that is started for this time begins with.
-    fn read(&self, node: NodeId, incarnation: u32) -> Within<Life> {
-        let reading = self.database.begin_read()?;
-        let snapshot = reading.open_table(SNAPSHOTS)?.get(node.0)?;
+    /// Reads the state with which a process starts `incarnation`.
+    fn read(&self, node: NodeId, incarnation: u32) -> InternalResult<BootState> {
+        let transaction = self.database.begin_read()?;
+        let snapshot = transaction.open_table(SNAPSHOTS)?.get(node.0)?;
         let snapshot = snapshot.map(|bytes| bytes.value().to_vec());
         let mut writes = Vec::new();
-        let row = self.row(node);
-        let table = reading.open_table(WRITES)?;
+        let row = self.metadata(node);
+        let table = transaction.open_table(WRITES)?;
         for entry in table.range((node.0, row.first)..(node.0, row.next))? {
             writes.push(entry?.1.value().to_vec());
         }
-        Ok(Life {
+        Ok(BootState {
             node,
             incarnation,
             snapshot,
@@ -347,13 +357,18 @@ impl Store {
     }
 }
 
-impl Row {
-    fn stored(self) -> (u32, u64, u64, bool) {
-        (self.lives, self.first, self.next, self.has_snapshot)
+impl NodeMetadata {
+    fn to_tuple(self) -> (u32, u64, u64, bool) {
+        (
+            self.next_incarnation,
+            self.first,
+            self.next,
+            self.has_snapshot,
+        )
     }
 }
 
-/// The tables that change.
+/// The tables that a write transaction modifies.
 struct Tables<'t> {
     nodes: Table<'t, u32, (u32, u64, u64, bool)>,
     snapshots: Table<'t, u32, &'static [u8]>,
@@ -361,7 +376,7 @@ struct Tables<'t> {
 }
 
 impl<'t> Tables<'t> {
-    fn of(transaction: &'t WriteTransaction) -> Within<Tables<'t>> {
+    fn of(transaction: &'t WriteTransaction) -> InternalResult<Tables<'t>> {
         Ok(Tables {
             nodes: transaction.open_table(NODES)?,
             snapshots: transaction.open_table(SNAPSHOTS)?,
@@ -369,7 +384,7 @@ impl<'t> Tables<'t> {
         })
     }
 
-    fn forget_writes(&mut self, node: NodeId, row: &mut Row) -> Within<()> {
+    fn delete_writes(&mut self, node: NodeId, row: &mut NodeMetadata) -> InternalResult<()> {
         self.writes
             .retain_in((node.0, row.first)..(node.0, row.next), |_, _| false)?;
         row.first = row.next;
@@ -377,12 +392,12 @@ impl<'t> Tables<'t> {
     }
 }
 
-fn row_of(rows: &mut BTreeMap<NodeId, Row>, node: NodeId) -> &mut Row {
+fn metadata_mut(rows: &mut BTreeMap<NodeId, NodeMetadata>, node: NodeId) -> &mut NodeMetadata {
     rows.get_mut(&node)
         .unwrap_or_else(|| panic!("{node} is not stored here"))
 }
 
-fn begin(database: &Database) -> Within<WriteTransaction> {
+fn begin(database: &Database) -> InternalResult<WriteTransaction> {
     let mut transaction = database.begin_write()?;
     transaction
         .set_durability(Durability::Immediate)
@@ -390,26 +405,26 @@ fn begin(database: &Database) -> Within<WriteTransaction> {
     Ok(transaction)
 }
 
-/// Makes the older root of the database lead to the same data as the newer.
-fn confirm(database: &Database) -> Within<()> {
+/// Commits an empty transaction, so that both database roots point to the same data.
+fn commit_empty(database: &Database) -> InternalResult<()> {
     Ok(begin(database)?.commit()?)
 }
 
-/// What is known of each process, if the file belongs to `owner` and all that it should hold is there.
-fn stored(database: &Database, owner: &Owner) -> Within<BTreeMap<NodeId, Row>> {
-    let reading = database.begin_read()?;
-    let meta = reading.open_table(META)?.get(OWNER)?;
-    let meta = meta.ok_or(Failure::damaged("it does not say whom it belongs to"))?;
-    let found = owner_of(meta.value())?;
-    if let Some(mistake) = error::foreign(owner, &found) {
-        return Err(mistake);
+/// Verifies that the file belongs to `owner` and is complete, and returns the metadata of each process.
+fn stored(database: &Database, owner: &Owner) -> InternalResult<BTreeMap<NodeId, NodeMetadata>> {
+    let transaction = database.begin_read()?;
+    let meta = transaction.open_table(META)?.get(OWNER)?;
+    let meta = meta.ok_or(InternalError::corrupted("the owner record is missing"))?;
+    let found = decode_owner(meta.value())?;
+    if let Some(mismatch) = error::owner_mismatch(owner, &found) {
+        return Err(mismatch);
     }
     let mut rows = BTreeMap::new();
-    for entry in reading.open_table(NODES)?.iter()? {
+    for entry in transaction.open_table(NODES)?.iter()? {
         let (node, row) = entry?;
-        let (lives, first, next, has_snapshot) = row.value();
-        let row = Row {
-            lives,
+        let (next_incarnation, first, next, has_snapshot) = row.value();
+        let row = NodeMetadata {
+            next_incarnation,
             first,
             next,
             has_snapshot,
@@ -417,37 +432,39 @@ fn stored(database: &Database, owner: &Owner) -> Within<BTreeMap<NodeId, Row>> {
         rows.insert(NodeId(node.value()), row);
     }
     if !rows.keys().eq(&owner.3) {
-        return Err(Failure::damaged("its list of processes is not complete"));
+        return Err(InternalError::corrupted("the node table is incomplete"));
     }
-    let snapshots = reading.open_table(SNAPSHOTS)?;
+    let snapshots = transaction.open_table(SNAPSHOTS)?;
     let mut held = Vec::new();
     for entry in snapshots.iter()? {
         held.push(NodeId(entry?.0.value()));
     }
-    let promised = rows.iter().filter(|(_, row)| row.has_snapshot);
-    if !promised.map(|(node, _)| *node).eq(held) {
-        return Err(Failure::damaged("a snapshot is missing or too many"));
+    let expected = rows.iter().filter(|(_, row)| row.has_snapshot);
+    if !expected.map(|(node, _)| *node).eq(held) {
+        return Err(InternalError::corrupted(
+            "a snapshot is missing or unexpected",
+        ));
     }
     let mut numbers = rows
         .iter()
         .flat_map(|(node, row)| (row.first..row.next).map(|number| (node.0, number)));
-    for entry in reading.open_table(WRITES)?.iter()? {
+    for entry in transaction.open_table(WRITES)?.iter()? {
         if numbers.next() != Some(entry?.0.value()) {
-            return Err(Failure::damaged("a write is missing or too many"));
+            return Err(InternalError::corrupted("a write is missing or unexpected"));
         }
     }
     match numbers.next() {
         None => Ok(rows),
-        Some(_) => Err(Failure::damaged("the last writes are missing")),
+        Some(_) => Err(InternalError::corrupted("the last writes are missing")),
     }
 }
 
-/// Reads the number of the format first: the rest may look different in another.
-fn owner_of(bytes: &[u8]) -> Within<Owner> {
+/// Decodes the owner record and checks the format version, since other versions may use a different layout.
+fn decode_owner(bytes: &[u8]) -> InternalResult<Owner> {
     match decode::<Owner>(bytes) {
         Some(owner) if owner.0 == FORMAT => Ok(owner),
-        _ => Err(Failure::damaged(
-            "it was made by another version of Stormglass, or is broken",
+        _ => Err(InternalError::corrupted(
+            "the owner record is invalid or was written by a different version of Stormglass",
         )),
     }
 }

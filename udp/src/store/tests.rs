@@ -21,28 +21,28 @@ fn identity() -> Identity {
     }
 }
 
-/// Without the time of day, so that lives are counted.
-fn open(path: &Path, opening: Opening) -> Result<Store, StoreError> {
+/// Opens a store without the clock-based lower bound, so that incarnation numbers are consecutive.
+fn open(path: &Path, opening: OpenMode) -> Result<Store, StoreError> {
     let store = Store::open(path, &identity(), &[N0, N1], opening)?;
     Ok(Store {
-        life_min: 0,
+        min_incarnation: 0,
         ..store
     })
 }
 
 fn existing(path: &Path) -> Store {
-    open(path, Opening::Existing).unwrap()
+    open(path, OpenMode::Existing).unwrap()
 }
 
-/// A folder, and a path in it where no file is.
-fn nowhere() -> (tempfile::TempDir, PathBuf) {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("store.redb");
-    (folder, path)
+/// Returns a temporary directory and an unused path in it.
+fn temp_path() -> (tempfile::TempDir, PathBuf) {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("store.redb");
+    (directory, path)
 }
 
-fn life(node: NodeId, incarnation: u32, snapshot: Option<&str>, writes: &[&str]) -> Life {
-    Life {
+fn life(node: NodeId, incarnation: u32, snapshot: Option<&str>, writes: &[&str]) -> BootState {
+    BootState {
         node,
         incarnation,
         snapshot: snapshot.map(|text| text.as_bytes().to_vec()),
@@ -51,10 +51,10 @@ fn life(node: NodeId, incarnation: u32, snapshot: Option<&str>, writes: &[&str])
 }
 
 #[test]
-fn keeps_lives_snapshots_and_writes_in_order() {
-    let (_folder, path) = nowhere();
-    let mut store = open(&path, Opening::Fresh).unwrap();
-    assert_eq!(store.begin_life(N0), Ok(life(N0, 0, None, &[])));
+fn persists_incarnations_snapshots_and_ordered_writes() {
+    let (_directory, path) = temp_path();
+    let mut store = open(&path, OpenMode::Fresh).unwrap();
+    assert_eq!(store.begin_incarnation(N0), Ok(life(N0, 0, None, &[])));
     store.write(N0, b"a");
     store.write(N1, b"x");
     store.write(N0, b"b");
@@ -65,8 +65,11 @@ fn keeps_lives_snapshots_and_writes_in_order() {
     drop(store);
 
     let mut store = existing(&path);
-    assert_eq!(store.begin_life(N0), Ok(life(N0, 1, None, &["a", "b"])));
-    assert_eq!(store.begin_life(N1), Ok(life(N1, 0, None, &["x"])));
+    assert_eq!(
+        store.begin_incarnation(N0),
+        Ok(life(N0, 1, None, &["a", "b"]))
+    );
+    assert_eq!(store.begin_incarnation(N1), Ok(life(N1, 0, None, &["x"])));
     store.write(N0, b"c");
     store.compact(N0, b"abc").unwrap();
     store.write(N0, b"d");
@@ -75,55 +78,58 @@ fn keeps_lives_snapshots_and_writes_in_order() {
     drop(store);
 
     let mut store = existing(&path);
-    assert_eq!(store.begin_life(N0), Ok(life(N0, 2, Some("abc"), &["d"])));
-    store.lose(N0).unwrap();
-    assert_eq!(store.begin_life(N0), Ok(life(N0, 3, None, &[])));
+    assert_eq!(
+        store.begin_incarnation(N0),
+        Ok(life(N0, 2, Some("abc"), &["d"]))
+    );
+    store.erase(N0).unwrap();
+    assert_eq!(store.begin_incarnation(N0), Ok(life(N0, 3, None, &[])));
     store.write(N0, b"e");
-    assert_eq!(store.begin_life(N0), Ok(life(N0, 4, None, &["e"])));
+    assert_eq!(store.begin_incarnation(N0), Ok(life(N0, 4, None, &["e"])));
     drop(store);
     assert_eq!(
-        existing(&path).begin_life(N1),
+        existing(&path).begin_incarnation(N1),
         Ok(life(N1, 1, None, &["x"]))
     );
 }
 
-/// Peers that know the number of a life drop what it says: neither an older copy nor a new file may bring one back.
+/// Peers drop messages from a reused incarnation number, so neither a restored copy nor a new file may reuse one.
 #[test]
-fn lives_are_never_begun_twice() {
-    let (_folder, path) = nowhere();
-    let begin = |opening: Opening, now: u32| {
+fn incarnation_numbers_are_never_reused() {
+    let (_directory, path) = temp_path();
+    let begin = |opening: OpenMode, now: u32| {
         let mut store = open(&path, opening).unwrap();
-        store.life_min = now;
-        store.begin_life(N0).unwrap().incarnation
+        store.min_incarnation = now;
+        store.begin_incarnation(N0).unwrap().incarnation
     };
-    assert_eq!(begin(Opening::Fresh, 70), 0);
+    assert_eq!(begin(OpenMode::Fresh, 70), 0);
     let copy = fs::read(&path).unwrap();
-    assert_eq!(begin(Opening::Existing, 80), 80);
-    assert_eq!(begin(Opening::Existing, 80), 81, "at the same time");
+    assert_eq!(begin(OpenMode::Existing, 80), 80);
+    assert_eq!(begin(OpenMode::Existing, 80), 81, "at the same time");
     fs::write(&path, copy).unwrap();
-    assert_eq!(begin(Opening::Existing, 90), 90);
-    assert_eq!(begin(Opening::Existing, 10), 91, "the clock went back");
+    assert_eq!(begin(OpenMode::Existing, 90), 90);
+    assert_eq!(begin(OpenMode::Existing, 10), 91, "the clock went back");
     fs::remove_file(&path).unwrap();
-    assert_eq!(begin(Opening::Lost, 100), 100);
+    assert_eq!(begin(OpenMode::Lost, 100), 100);
     let mut store = existing(&path);
-    store.lives_on(N0, 101).unwrap();
-    assert_eq!(store.begin_life(N0).unwrap().incarnation, 102);
+    store.record_incarnation(N0, 101).unwrap();
+    assert_eq!(store.begin_incarnation(N0).unwrap().incarnation, 102);
 }
 
-/// Nobody forgets by accident: neither what is missing nor what is there decides for the caller.
+/// The caller must state whether the file should exist, so that state is never lost by accident.
 #[test]
-fn missing_and_existing_files_are_what_the_caller_said() {
-    let (_folder, path) = nowhere();
-    let missing = open(&path, Opening::Existing).unwrap_err();
+fn open_mode_must_match_file_existence() {
+    let (_directory, path) = temp_path();
+    let missing = open(&path, OpenMode::Existing).unwrap_err();
     assert_eq!(missing, StoreError::Missing { path: path.clone() });
     assert!(missing.to_string().contains("--fresh"));
     assert!(!path.exists());
 
-    let store = open(&path, Opening::Fresh).unwrap();
-    let in_use = open(&path, Opening::Existing).unwrap_err();
+    let store = open(&path, OpenMode::Fresh).unwrap();
+    let in_use = open(&path, OpenMode::Existing).unwrap_err();
     assert_eq!(in_use, StoreError::InUse { path: path.clone() });
     drop(store);
-    let exists = open(&path, Opening::Fresh).unwrap_err();
+    let exists = open(&path, OpenMode::Fresh).unwrap_err();
     assert_eq!(exists, StoreError::Exists { path: path.clone() });
     assert!(
         exists
@@ -133,15 +139,15 @@ fn missing_and_existing_files_are_what_the_caller_said() {
 }
 
 #[test]
-fn a_store_of_somebody_else_is_refused() {
-    let (_folder, path) = nowhere();
-    drop(open(&path, Opening::Fresh).unwrap());
+fn store_with_different_owner_is_rejected() {
+    let (_directory, path) = temp_path();
+    drop(open(&path, OpenMode::Fresh).unwrap());
     let with = |cluster: &str, program: &str, nodes: &[NodeId]| {
         let identity = Identity {
             cluster: cluster.to_owned(),
             program: program.to_owned(),
         };
-        Store::open(&path, &identity, nodes, Opening::Existing)
+        Store::open(&path, &identity, nodes, OpenMode::Existing)
             .unwrap_err()
             .to_string()
     };
@@ -149,49 +155,49 @@ fn a_store_of_somebody_else_is_refused() {
     for (message, said) in [
         (
             with("a\u{1b}b", program, &[N0, N1]),
-            "storage of another cluster: of `demo`, not of `a\\u{1b}b`",
+            "storage belongs to a different cluster: found `demo`, expected `a\\u{1b}b`",
         ),
         (
             with("demo", "lease/clocks", &[N0, N1]),
-            "another program: of `register/majority`, not of `lease/clocks`",
+            "a different program: found `register/majority`, expected `lease/clocks`",
         ),
         (
             with("demo", program, &[N0]),
-            "another set of nodes: of `n0, n1`, not of `n0`",
+            "a different set of nodes: found `n0, n1`, expected `n0`",
         ),
         (
             with("demo", program, &[NodeId(2), N1, N0]),
-            "another set of nodes: of `n0, n1`, not of `n0, n1, n2`",
+            "a different set of nodes: found `n0, n1`, expected `n0, n1, n2`",
         ),
     ] {
         assert!(message.contains(said), "{message}");
     }
-    assert!(Store::open(&path, &identity(), &[N1, N0], Opening::Existing).is_ok());
+    assert!(Store::open(&path, &identity(), &[N1, N0], OpenMode::Existing).is_ok());
 }
 
-/// After an error nothing is certain: the store does not go on as if nothing had happened.
+/// Exhausted incarnation numbers are an error, and a failed store rejects all further calls.
 #[test]
-fn incarnations_end_with_an_error() {
-    let (_folder, path) = nowhere();
-    let mut store = open(&path, Opening::Fresh).unwrap();
-    store.rows.get_mut(&N0).unwrap().lives = u32::MAX;
+fn exhausted_or_failed_store_returns_errors() {
+    let (_directory, path) = temp_path();
+    let mut store = open(&path, OpenMode::Fresh).unwrap();
+    store.rows.get_mut(&N0).unwrap().next_incarnation = u32::MAX;
     let node = N0;
     let exhausted = StoreError::Exhausted {
         path: path.clone(),
         node,
     };
-    assert_eq!(store.begin_life(N0), Err(exhausted));
-    assert_eq!(store.begin_life(N1), Ok(life(N1, 0, None, &[])));
+    assert_eq!(store.begin_incarnation(N0), Err(exhausted));
+    assert_eq!(store.begin_incarnation(N1), Ok(life(N1, 0, None, &[])));
     store.failed = true;
     let failed = StoreError::Failed { path };
     assert_eq!(store.commit(), Err(failed.clone()));
-    assert_eq!(store.lose(N0), Err(failed));
+    assert_eq!(store.erase(N0), Err(failed));
 }
 
-/// How many commits the child makes at most, should nobody kill it.
+/// Maximum number of commits that the child makes if it is not killed.
 const COMMITS: u32 = 10_000;
 
-/// What the child of the next test does. Where nobody has asked for it, it is no test at all.
+/// The child process of the SIGKILL test. It does nothing unless the marker file exists.
 #[test]
 fn child_that_is_killed() {
     let path = Path::new("child.redb");
@@ -199,7 +205,7 @@ fn child_that_is_killed() {
         return;
     }
     let mut store = existing(path);
-    let life = store.begin_life(N0).unwrap();
+    let life = store.begin_incarnation(N0).unwrap();
     let mut out = std::io::stdout();
     let mut number = u32::try_from(life.writes.len()).unwrap();
     while number < COMMITS {
@@ -214,7 +220,7 @@ fn child_that_is_killed() {
 
 #[test]
 fn a_child_process_that_is_starting_does_not_keep_the_store_locked() {
-    let (_folder, path) = nowhere();
+    let (_directory, path) = temp_path();
     fs::write(&path, [7; 8192]).unwrap();
     std::thread::scope(|scope| {
         let starter = scope.spawn(|| {
@@ -224,19 +230,19 @@ fn a_child_process_that_is_starting_does_not_keep_the_store_locked() {
             }
         });
         while !starter.is_finished() {
-            let error = open(&path, Opening::Existing).err();
+            let error = open(&path, OpenMode::Existing).err();
             assert!(!matches!(error, Some(StoreError::InUse { .. })));
         }
     });
 }
 
-/// What was committed is there after SIGKILL, and a transaction is there as a whole or not at all.
+/// Committed data survives SIGKILL, and transactions are atomic.
 #[test]
-fn a_killed_process_has_what_it_committed() {
-    let (folder, _) = nowhere();
-    let path = folder.path().join("child.redb");
-    fs::write(folder.path().join("run-as-child"), "").unwrap();
-    drop(open(&path, Opening::Fresh).unwrap());
+fn commits_survive_sigkill() {
+    let (directory, _) = temp_path();
+    let path = directory.path().join("child.redb");
+    fs::write(directory.path().join("run-as-child"), "").unwrap();
+    drop(open(&path, OpenMode::Fresh).unwrap());
     for round in 0..8_u32 {
         let mut child = Command::new(std::env::current_exe().unwrap())
             .args([
@@ -244,7 +250,7 @@ fn a_killed_process_has_what_it_committed() {
                 "store::tests::child_that_is_killed",
                 "--nocapture",
             ])
-            .current_dir(folder.path())
+            .current_dir(directory.path())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
             .spawn()
@@ -265,7 +271,7 @@ fn a_killed_process_has_what_it_committed() {
         child.wait().unwrap();
         assert!(commits >= 3 + round, "round {round}: the child has failed");
         let store = existing(&path);
-        assert_eq!(store.row(N0).lives, round + 1);
+        assert_eq!(store.metadata(N0).next_incarnation, round + 1);
         let writes = store.read(N0, 0).unwrap().writes;
         assert!((said..COMMITS).contains(&u32::try_from(writes.len()).unwrap()));
         for (number, write) in (0_u32..).zip(&writes) {
@@ -275,12 +281,12 @@ fn a_killed_process_has_what_it_committed() {
     }
 }
 
-/// A copy of the file of a running store holds the last commit: nothing is left in memory.
+/// A copy of an open store's file contains the last commit, so no committed data is only in memory.
 #[test]
 fn a_copy_made_between_commits_is_complete() {
-    let (folder, path) = nowhere();
-    let copy = folder.path().join("copy.redb");
-    let mut store = open(&path, Opening::Fresh).unwrap();
+    let (directory, path) = temp_path();
+    let copy = directory.path().join("copy.redb");
+    let mut store = open(&path, OpenMode::Fresh).unwrap();
     for number in 0..5_u8 {
         store.write(N1, &[number]);
         store.commit().unwrap();
@@ -292,12 +298,12 @@ fn a_copy_made_between_commits_is_complete() {
     }
 }
 
-/// A store with some history, and what must be found in it.
-fn history(path: &Path) -> (Store, Life, Life) {
-    let mut store = open(path, Opening::Fresh).unwrap();
-    store.begin_life(N0).unwrap();
+/// Returns a populated store and the expected boot states of its two processes.
+fn populated_store(path: &Path) -> (Store, BootState, BootState) {
+    let mut store = open(path, OpenMode::Fresh).unwrap();
+    store.begin_incarnation(N0).unwrap();
     for _ in 0..3 {
-        store.begin_life(N1).unwrap();
+        store.begin_incarnation(N1).unwrap();
     }
     for number in 0..40_u32 {
         store.write(N0, format!("write {number}").repeat(20).as_bytes());
@@ -312,13 +318,13 @@ fn history(path: &Path) -> (Store, Life, Life) {
     let writes = (0..40)
         .map(|number| format!("write {number}").repeat(20).into_bytes())
         .collect();
-    let first = Life {
+    let first = BootState {
         node: N0,
         incarnation: 1,
         snapshot: None,
         writes,
     };
-    let second = Life {
+    let second = BootState {
         node: N1,
         incarnation: 3,
         snapshot: Some(vec![7; 5000]),
@@ -327,10 +333,10 @@ fn history(path: &Path) -> (Store, Life, Life) {
     (store, first, second)
 }
 
-/// Both states in which a file can be found: closed in order, and left behind by a crash.
-fn found() -> [(Vec<u8>, Life, Life); 2] {
-    let (_folder, path) = nowhere();
-    let (store, first, second) = history(&path);
+/// Returns the file's contents after a crash and after a clean shutdown, each with the expected boot states.
+fn file_images() -> [(Vec<u8>, BootState, BootState); 2] {
+    let (_directory, path) = temp_path();
+    let (store, first, second) = populated_store(&path);
     let left = fs::read(&path).unwrap();
     drop(store);
     let closed = fs::read(&path).unwrap();
@@ -340,20 +346,23 @@ fn found() -> [(Vec<u8>, Life, Life); 2] {
     ]
 }
 
-/// Opens a file of these bytes: `None` if it is refused, and then it is as it was.
-fn reopened(path: &Path, bytes: &[u8]) -> Option<(Life, Life)> {
+/// Opens a file with these contents. If it is rejected, checks that it is unchanged and returns `None`.
+fn reopened(path: &Path, bytes: &[u8]) -> Option<(BootState, BootState)> {
     fs::write(path, bytes).unwrap();
-    match open(path, Opening::Existing) {
+    match open(path, OpenMode::Existing) {
         Ok(store) => {
-            let [first, second] =
-                [N0, N1].map(|node| store.read(node, store.row(node).lives).unwrap());
+            let [first, second] = [N0, N1].map(|node| {
+                store
+                    .read(node, store.metadata(node).next_incarnation)
+                    .unwrap()
+            });
             Some((first, second))
         }
         Err(error) => {
             assert!(
                 matches!(
                     error,
-                    StoreError::Damaged { .. } | StoreError::Foreign { .. }
+                    StoreError::Corrupted { .. } | StoreError::OwnerMismatch { .. }
                 ),
                 "{error:?}"
             );
@@ -368,9 +377,9 @@ fn reopened(path: &Path, bytes: &[u8]) -> Option<(Life, Life)> {
 }
 
 #[test]
-fn a_file_that_was_cut_is_refused_or_complete() {
-    let (_folder, path) = nowhere();
-    for (bytes, first, second) in found() {
+fn truncated_file_is_rejected_or_intact() {
+    let (_directory, path) = temp_path();
+    for (bytes, first, second) in file_images() {
         assert_eq!(
             reopened(&path, &bytes),
             Some((first.clone(), second.clone()))
@@ -380,75 +389,78 @@ fn a_file_that_was_cut_is_refused_or_complete() {
             .chain((0..bytes.len()).step_by(4096 * 16))
             .chain((0..bytes.len()).step_by(99_991))
             .chain(bytes.len() - 3..bytes.len());
-        let mut refused = 0;
+        let mut rejected = 0;
         for length in lengths {
             match reopened(&path, &bytes[..length]) {
-                None => refused += 1,
-                Some(lives) => assert_eq!(lives, (first.clone(), second.clone()), "{length}"),
+                None => rejected += 1,
+                Some(boot_states) => {
+                    assert_eq!(boot_states, (first.clone(), second.clone()), "{length}")
+                }
             }
         }
-        assert!(refused > 0);
+        assert!(rejected > 0);
     }
 }
 
 #[test]
-fn a_file_that_has_rotted_is_refused_or_complete() {
-    rotted(5);
+fn corrupted_file_is_rejected_or_intact() {
+    check_bit_rot(5);
 }
 
 #[test]
 #[ignore = "release suite: all bits without a checksum"]
-fn a_file_that_has_rotted_anywhere_is_refused_or_complete() {
-    rotted(1);
+fn corrupted_file_is_rejected_or_intact_exhaustive() {
+    check_bit_rot(1);
 }
 
-/// One in `every` bits of the head, of all those without a checksum, and bytes all over the file.
-fn rotted(every: usize) {
-    let (_folder, path) = nowhere();
-    for (bytes, first, second) in found() {
+/// Corrupts the file at one in `every` of these positions: each header bit without a checksum, and sampled bytes
+/// throughout the file.
+fn check_bit_rot(every: usize) {
+    let (_directory, path) = temp_path();
+    for (bytes, first, second) in file_images() {
         let bare = (0..32).flat_map(|at| (0..8).map(move |bit| (at, 1 << bit)));
         let roots = (32..320).step_by(3).map(|at| (at, 1 << (at % 8)));
         let used = (320..bytes.len()).filter(|at| bytes[*at] != 0);
         let used = used.step_by(397).map(|at| (at, 0x55));
-        let mut refused = 0;
+        let mut rejected = 0;
         for (at, mask) in bare.chain(roots).chain(used).step_by(every) {
-            let mut rotten = bytes.clone();
-            rotten[at] ^= mask;
-            match reopened(&path, &rotten) {
-                None => refused += 1,
-                Some(lives) => {
+            let mut corrupted = bytes.clone();
+            corrupted[at] ^= mask;
+            match reopened(&path, &corrupted) {
+                None => rejected += 1,
+                Some(boot_states) => {
                     assert_eq!(
-                        lives,
+                        boot_states,
                         (first.clone(), second.clone()),
                         "byte {at}, {mask:#x}"
                     );
                 }
             }
         }
-        assert!(refused > 0);
+        assert!(rejected > 0);
     }
 }
 
-/// What a database has asked of its file.
+/// An operation that the database performed on its file.
 #[derive(Clone, Debug)]
-enum Asked {
+enum FileOperation {
     Write(u64, Vec<u8>),
     Length(u64),
     Sync,
-    /// Not asked by the database: this many commits have returned.
+    /// A marker added by the test: the number of commits that have returned.
     Committed(u8),
 }
 
-/// A file in memory, and a list of all that was asked of it.
+/// An in-memory file that logs all operations.
 #[derive(Clone, Debug, Default)]
 struct Recorder {
     file: Arc<InMemoryBackend>,
-    asked: Arc<Mutex<Vec<Asked>>>,
+    operations: Arc<Mutex<Vec<FileOperation>>>,
 }
 
 impl Recorder {
-    fn note(&self, asked: Asked) {
-        self.asked.lock().unwrap().push(asked);
+    fn record(&self, operations: FileOperation) {
+        self.operations.lock().unwrap().push(operations);
     }
 }
 
@@ -462,74 +474,79 @@ impl StorageBackend for Recorder {
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.note(Asked::Length(len));
+        self.record(FileOperation::Length(len));
         self.file.set_len(len)
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.note(Asked::Sync);
+        self.record(FileOperation::Sync);
         Ok(())
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.note(Asked::Write(offset, data.to_vec()));
+        self.record(FileOperation::Write(offset, data.to_vec()));
         self.file.write(offset, data)
     }
 }
 
-/// What may be on the disk if the power fails now: all that was asked before the last sync, and of the rest, each sector
-/// of each write, and each growth, or not.
-fn after_power_failure(asked: &[Asked], mut survives: impl FnMut() -> bool) -> Vec<u8> {
-    let synced = asked.iter().rposition(|asked| matches!(asked, Asked::Sync));
+/// Returns a possible disk state after a power failure. All operations before the last sync survive. After it, each
+/// written sector and each resize survives independently.
+fn after_power_failure(
+    operations: &[FileOperation],
+    mut survives: impl FnMut() -> bool,
+) -> Vec<u8> {
+    let synced = operations
+        .iter()
+        .rposition(|operations| matches!(operations, FileOperation::Sync));
     let mut disk = Vec::new();
-    for (at, asked) in asked.iter().enumerate() {
+    for (at, operations) in operations.iter().enumerate() {
         let is_synced = Some(at) < synced;
-        match asked {
-            Asked::Length(len) => {
+        match operations {
+            FileOperation::Length(len) => {
                 if is_synced || survives() {
                     disk.resize(usize::try_from(*len).unwrap(), 0);
                 }
             }
-            Asked::Write(offset, data) => {
+            FileOperation::Write(offset, data) => {
                 let offset = usize::try_from(*offset).unwrap();
                 for (sector, bytes) in data.chunks(512).enumerate() {
                     let start = offset + sector * 512;
                     let end = start + bytes.len();
-                    // What lies behind the end of a file that has not grown is lost.
+                    // A write past the end of the file is lost if the resize did not survive.
                     if (is_synced || survives()) && end <= disk.len() {
                         disk[start..end].copy_from_slice(bytes);
                     }
                 }
             }
-            Asked::Sync | Asked::Committed(_) => {}
+            FileOperation::Sync | FileOperation::Committed(_) => {}
         }
     }
     disk
 }
 
-/// Power may fail at any moment, and unsynced sectors arrive in any order or not at all: the store is never refused, and
-/// holds all that was committed and, of the commit it fell into, all or nothing.
+/// Power may fail at any time, and any subset of unsynced sectors may survive. The store must still open and contain
+/// all completed commits. An interrupted commit must be atomic.
 #[test]
-fn a_power_failure_loses_nothing_that_was_committed() {
+fn commits_survive_power_failure() {
     power_failures(4);
 }
 
 #[test]
 #[ignore = "release suite: a power failure after each thing that the database asks for"]
-fn no_power_failure_loses_what_was_committed() {
+fn commits_survive_power_failure_exhaustive() {
     power_failures(1);
 }
 
-/// After one in `every` of all that the database asks of its file.
+/// Simulates a power failure after one in `every` file operations.
 fn power_failures(every: usize) {
-    let (_folder, path) = nowhere();
+    let (_directory, path) = temp_path();
     let recorder = Recorder::default();
     let owner: Owner = (FORMAT, identity().cluster, identity().program, vec![N0, N1]);
-    let database = file::over(recorder.clone()).unwrap();
-    let mut store = Store::filled(&path, database, &owner, 0).unwrap();
+    let database = file::with_backend(recorder.clone()).unwrap();
+    let mut store = Store::initialize(&path, database, &owner, 0).unwrap();
     for number in 0..60_u8 {
-        recorder.note(Asked::Committed(number));
-        // Some of them larger than what the file has room for.
+        recorder.record(FileOperation::Committed(number));
+        // Some writes are large enough to grow the file.
         let size = if number % 16 == 7 { 300_000 } else { 100 };
         store.write(N0, &vec![number; size]);
         if number % 20 == 19 {
@@ -538,27 +555,31 @@ fn power_failures(every: usize) {
             store.commit().unwrap();
         }
     }
-    recorder.note(Asked::Committed(60));
-    // It cuts off what it does not need any more.
+    recorder.record(FileOperation::Committed(60));
+    // Closing the database truncates unused space.
     drop(store);
-    let asked = recorder.asked.lock().unwrap().clone();
-    let began = asked
+    let operations = recorder.operations.lock().unwrap().clone();
+    let began = operations
         .iter()
-        .position(|asked| matches!(asked, Asked::Committed(0)))
+        .position(|operations| matches!(operations, FileOperation::Committed(0)))
         .unwrap();
     let mut random = ChaCha8Rng::seed_from_u64(1);
-    for end in (began..asked.len()).step_by(every) {
-        // Of what was not yet durable nothing survives, or all, or some.
+    for end in (began..operations.len()).step_by(every) {
+        // None, some or all of the unsynced data survives.
         let share = [0.0, 0.5, 0.5, 1.0].choose(&mut random).unwrap();
         let survives = || random.random_bool(*share);
-        let disk = after_power_failure(&asked[..end], survives);
+        let disk = after_power_failure(&operations[..end], survives);
         fs::write(&path, disk).unwrap();
-        let committed = asked[..end].iter().rev().find_map(|asked| match asked {
-            Asked::Committed(number) => Some(*number),
-            _ => None,
-        });
+        let committed = operations[..end]
+            .iter()
+            .rev()
+            .find_map(|operations| match operations {
+                FileOperation::Committed(number) => Some(*number),
+                _ => None,
+            });
         let committed = usize::from(committed.unwrap_or(0));
-        let store = open(&path, Opening::Existing).unwrap_or_else(|error| panic!("{end}: {error}"));
+        let store =
+            open(&path, OpenMode::Existing).unwrap_or_else(|error| panic!("{end}: {error}"));
         let writes = store.read(N0, 0).unwrap().writes;
         assert!(
             writes.len() == committed || writes.len() == committed + 1,

@@ -1,33 +1,34 @@
-//! How much a process keeps of what others send it in parts.
+//! Limits on message size and reassembly memory.
 
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 use super::DATAGRAM_MAX;
 
-/// Limits of a packer and of an opener. Bytes are bytes of messages, but for `table_bytes_max`.
+/// Limits for an encoder and a decoder. Byte limits count only message bodies, except for `table_bytes_max`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bounds {
-    /// The longest body of a message: at least [`DATAGRAM_MAX`], at most [`Bounds::MESSAGE_LIMIT`].
+    /// Maximum size of a message body. Must be between [`DATAGRAM_MAX`] and [`Bounds::MESSAGE_LIMIT`].
     pub message_bytes_max: u32,
-    /// How many unfinished messages are kept for a sender and a receiver: at least 1.
+    /// Maximum number of incomplete messages per sender-receiver pair. Must be at least 1.
     pub unfinished_max: u32,
-    /// How many finished ones are remembered for a sender and a receiver, to know their late parts.
+    /// Number of completed messages remembered per sender-receiver pair, to detect late fragments.
     pub finished_max: u32,
-    /// How many bytes of unfinished messages are kept for a sender and a receiver: at least `message_bytes_max`.
+    /// Maximum bytes of incomplete messages per sender-receiver pair. Must be at least `message_bytes_max`.
     pub pair_bytes_max: u64,
-    /// How many pairs of a sender and a receiver are known at a time: at least 1.
+    /// Maximum number of sender-receiver pairs tracked at a time. Must be at least 1.
     pub pairs_max: u32,
-    /// How much memory all of it takes, with what it costs to keep it: at least twice `message_bytes_max` and 128 KiB.
+    /// Maximum memory usage of the reassembly table, including overhead. Must be at least twice `message_bytes_max`
+    /// plus 128 KiB.
     pub table_bytes_max: u64,
-    /// How long after its first part a message may be unfinished, or remembered.
-    pub reassembly_timeout: Span,
+    /// Maximum time that a message, complete or not, stays in the table after its first fragment arrives.
+    pub reassembly_timeout: SimDuration,
 }
 
 impl Bounds {
     /// The hard maximum of `message_bytes_max`: 1 MiB.
     pub const MESSAGE_LIMIT: u32 = 1 << 20;
 
-    /// What a cluster uses that says nothing else: 64 KiB a message, 4 messages and 256 KiB a pair, 64 MiB in all, 5 s.
+    /// The default limits: 64 KiB per message, 4 messages and 256 KiB per pair, 64 MiB in total, and a 5 s timeout.
     pub const STANDARD: Bounds = Bounds {
         message_bytes_max: 64 << 10,
         unfinished_max: 4,
@@ -35,12 +36,12 @@ impl Bounds {
         pair_bytes_max: 256 << 10,
         pairs_max: 4_096,
         table_bytes_max: 64 << 20,
-        reassembly_timeout: Span::from_secs(5),
+        reassembly_timeout: SimDuration::from_secs(5),
     };
 
-    /// What is wrong with these limits, if anything is.
+    /// Returns a description of the first invalid limit, if any.
     #[must_use]
-    pub fn problem(&self) -> Option<&'static str> {
+    pub fn validation_error(&self) -> Option<&'static str> {
         let message = u64::from(self.message_bytes_max);
         if message < DATAGRAM_MAX as u64 || self.message_bytes_max > Bounds::MESSAGE_LIMIT {
             Some("a message's body is limited to between 1,200 bytes and 1 MiB")
@@ -55,9 +56,9 @@ impl Bounds {
         }
     }
 
-    /// Broken limits are a mistake of the caller.
-    pub(super) fn check(&self) {
-        if let Some(problem) = self.problem() {
+    /// Panics if the limits are invalid, which is a bug in the caller.
+    pub(super) fn assert_valid(&self) {
+        if let Some(problem) = self.validation_error() {
             panic!("{problem}");
         }
     }

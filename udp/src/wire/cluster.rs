@@ -7,13 +7,13 @@ use hmac::{Hmac, Mac};
 use sha2::Sha256;
 use sim_core::kernel::id::NodeId;
 
-/// How many bytes a tag has.
+/// Length of a tag in bytes.
 pub const TAG_LEN: usize = 16;
 
 /// The first 128 bits of an HMAC-SHA-256.
 pub type Tag = [u8; TAG_LEN];
 
-/// What the name of a cluster is hashed under. The number is the version of the format.
+/// Domain separation label for hashing the cluster name. The number is the format version.
 const LABEL: &[u8] = b"stormglass datagram 1";
 
 /// The keys with which one process tags and verifies the datagrams of a cluster.
@@ -63,7 +63,7 @@ impl Cluster {
     /// Returns the tag of `bytes` for the receiver `to`, or `None` if there is no key for that receiver.
     #[must_use]
     pub fn tag(&self, bytes: &[u8], to: NodeId) -> Option<Tag> {
-        let mac = self.mac(bytes, |keys| keys.sending(to))?;
+        let mac = self.mac(bytes, |keys| keys.sending_key(to))?;
         mac.finalize().into_bytes().first_chunk().copied()
     }
 
@@ -71,7 +71,7 @@ impl Cluster {
     #[must_use]
     pub fn verify(&self, bytes: &[u8], signer: [u8; 2], tag: &Tag) -> bool {
         let from = u16::from_le_bytes(signer).checked_sub(1);
-        self.mac(bytes, |keys| keys.receiving(NodeId(from?.into())))
+        self.mac(bytes, |keys| keys.receiving_key(NodeId(from?.into())))
             .is_some_and(|mac| mac.verify_truncated_left(tag).is_ok())
     }
 
@@ -89,7 +89,7 @@ impl Cluster {
     }
 }
 
-/// Keys stay out of logs, public ones too.
+/// Omits all keys, including public ones, so that they never appear in logs.
 impl fmt::Debug for Cluster {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Cluster")

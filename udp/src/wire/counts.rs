@@ -1,78 +1,79 @@
-//! What became of every datagram, every frame and every part.
+//! Counters for received datagrams, frames and fragments.
 
 use serde::{Deserialize, Serialize};
 
-use super::Refusal;
+use super::RejectReason;
 
-/// Counters of an opener. Every datagram, frame and part is in exactly one place: [`Counts::broken_rule`].
+/// Decoder counters. Every datagram, frame and fragment has exactly one outcome; see [`Counts::violated_invariant`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counts {
-    /// Datagrams that came in.
+    /// Datagrams received.
     pub datagrams: u64,
-    /// Datagrams with a good tag and good frames.
+    /// Datagrams with a valid tag and valid frames.
     pub opened: u64,
-    /// Refused: nothing fits in so few bytes.
+    /// Rejected: shorter than the minimum datagram size.
     pub too_short: u64,
-    /// Refused: longer than any datagram of ours.
+    /// Rejected: longer than the maximum datagram size.
     pub too_long: u64,
-    /// Refused: the first byte is somebody else's.
+    /// Rejected: wrong magic byte.
     pub bad_magic: u64,
-    /// Refused: another version of the format.
+    /// Rejected: unsupported format version.
     pub bad_version: u64,
-    /// Refused: the header names a signer, but this node has no keys.
+    /// Rejected: the header names a signer, but this node has no keys.
     pub bad_flags: u64,
-    /// Refused: corrupted, forged, or from another cluster.
+    /// Rejected: corrupted, forged, or from another cluster.
     pub bad_tag: u64,
-    /// Refused: sealed, but its frames cannot be read.
+    /// Rejected: valid tag, but the frames cannot be decoded.
     pub malformed: u64,
-    /// Refused: sealed, but with more frames than a datagram may have.
+    /// Rejected: valid tag, but too many frames.
     pub too_many_frames: u64,
 
-    /// Frames of opened datagrams.
+    /// Frames in accepted datagrams.
     pub frames: u64,
-    /// Frames that were whole messages, handed out.
+    /// Frames that held a whole message and were delivered.
     pub whole: u64,
-    /// Frames that were parts of messages.
+    /// Frames that held a fragment.
     pub parts: u64,
 
-    /// Parts of messages that were completed.
+    /// Fragments of reassembled messages.
     pub parts_joined: u64,
-    /// Parts of unfinished messages, at this moment.
+    /// Fragments currently buffered for incomplete messages.
     pub parts_waiting: u64,
-    /// Parts dropped: known already.
+    /// Fragments dropped as duplicates.
     pub parts_repeated: u64,
-    /// Parts dropped: of a message that was completed before.
+    /// Fragments dropped because their message was already reassembled.
     pub parts_late: u64,
-    /// Parts dropped: empty, too short for a part that is not the last, or beyond the end of the message.
+    /// Fragments dropped because they were empty, too short for a non-final fragment, or past the end of the message.
     pub parts_misplaced: u64,
-    /// Parts dropped: of a message longer than the bounds allow.
+    /// Fragments dropped because their message exceeds the size limit.
     pub parts_too_large: u64,
-    /// Parts dropped: its message has another head or another length.
+    /// Fragments dropped because their header or total length conflicts with earlier fragments.
     pub parts_contradicting: u64,
-    /// Parts dropped: they cover bytes that are known, and are not the same part.
+    /// Fragments dropped because they overlap a different buffered fragment.
     pub parts_overlapping: u64,
-    /// Parts dropped: their message gave way to a newer one.
+    /// Fragments dropped because their message was evicted.
     pub parts_evicted: u64,
-    /// Parts dropped: their message was unfinished for too long.
+    /// Fragments dropped because reassembly timed out.
     pub parts_expired: u64,
 
-    /// Messages of which a first part was kept.
+    /// Messages for which reassembly started.
     pub begun: u64,
-    /// Messages put together from parts, handed out.
+    /// Messages reassembled and delivered.
     pub joined: u64,
-    /// Messages of which some parts are here, at this moment.
+    /// Messages currently being reassembled.
     pub unfinished: u64,
-    /// Unfinished messages that gave way to newer ones.
+    /// Incomplete messages evicted to make room for newer ones.
     pub evicted: u64,
-    /// Unfinished messages given up after too long a time.
+    /// Incomplete messages whose reassembly timed out.
     pub expired: u64,
 }
 
 impl Counts {
-    /// Which sum does not add up, if one does not. Holds at any moment between two calls of an opener.
+    /// Returns the first accounting invariant that is violated, if any. The invariants always hold between calls to the
+    /// decoder.
     #[must_use]
-    pub fn broken_rule(&self) -> Option<&'static str> {
-        let refused = [
+    pub fn violated_invariant(&self) -> Option<&'static str> {
+        let rejected = [
             self.too_short,
             self.too_long,
             self.bad_magic,
@@ -92,7 +93,7 @@ impl Counts {
             self.parts_evicted,
             self.parts_expired,
         ];
-        if self.datagrams != self.opened + refused.iter().sum::<u64>() {
+        if self.datagrams != self.opened + rejected.iter().sum::<u64>() {
             Some("datagrams = opened + refused, by reason")
         } else if self.frames != self.whole + self.parts {
             Some("frames = whole + parts")
@@ -106,22 +107,22 @@ impl Counts {
         }
     }
 
-    /// How many messages were handed out.
+    /// Returns the number of messages delivered.
     #[must_use]
     pub fn messages(&self) -> u64 {
         self.whole + self.joined
     }
 
-    pub(super) fn refuse(&mut self, why: Refusal) {
-        *match why {
-            Refusal::TooShort => &mut self.too_short,
-            Refusal::TooLong => &mut self.too_long,
-            Refusal::Magic => &mut self.bad_magic,
-            Refusal::Version => &mut self.bad_version,
-            Refusal::Flags => &mut self.bad_flags,
-            Refusal::Tag => &mut self.bad_tag,
-            Refusal::Malformed => &mut self.malformed,
-            Refusal::TooManyFrames => &mut self.too_many_frames,
+    pub(super) fn record_rejection(&mut self, reason: RejectReason) {
+        *match reason {
+            RejectReason::TooShort => &mut self.too_short,
+            RejectReason::TooLong => &mut self.too_long,
+            RejectReason::Magic => &mut self.bad_magic,
+            RejectReason::Version => &mut self.bad_version,
+            RejectReason::Flags => &mut self.bad_flags,
+            RejectReason::Tag => &mut self.bad_tag,
+            RejectReason::Malformed => &mut self.malformed,
+            RejectReason::TooManyFrames => &mut self.too_many_frames,
         } += 1;
     }
 }

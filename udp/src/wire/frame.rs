@@ -1,29 +1,30 @@
-//! The bytes of a frame.
+//! Frame encoding.
 
 use serde::{Deserialize, Serialize, Serializer};
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::{SimTime, Span};
+use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::kernel::wire;
 
-use super::{Message, To};
+use super::{Message, Recipients};
 
-/// The largest list of receivers, in bytes: a head and a part of fair size fit in a datagram.
+/// Maximum size of an encoded receiver list, in bytes. It leaves room in a datagram for the rest of the frame header
+/// and a fragment of minimum size.
 pub const RECEIVERS_BYTES_MAX: usize = 512;
 
-/// What stands in a datagram between header and tag, once or more often. The order of variants is the format.
+/// One of the frames between a datagram's header and its tag. The variant order is part of the wire format.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub enum Frame<'a> {
     /// A whole message.
     Whole {
         #[serde(borrow)]
-        head: Head<'a>,
+        head: FrameHeader<'a>,
         #[serde(serialize_with = "as_bytes")]
         body: &'a [u8],
     },
-    /// A part of a message: `bytes` of a body of `total` bytes, from `offset`.
+    /// A fragment: the `bytes` at `offset` in a body of `total` bytes.
     Part {
         #[serde(borrow)]
-        head: Head<'a>,
+        head: FrameHeader<'a>,
         total: u32,
         offset: u32,
         #[serde(serialize_with = "as_bytes")]
@@ -31,9 +32,9 @@ pub enum Frame<'a> {
     },
 }
 
-/// A message without its body. The order of fields is the format.
+/// A frame header: all fields of a message except the body. The field order is part of the wire format.
 #[derive(Clone, Copy, Serialize, Deserialize)]
-pub struct Head<'a> {
+pub struct FrameHeader<'a> {
     from: NodeId,
     #[serde(borrow)]
     to: Receivers<'a>,
@@ -42,17 +43,17 @@ pub struct Head<'a> {
     event: u64,
     depth: u32,
     sent: SimTime,
-    delay: Span,
+    delay: SimDuration,
 }
 
-/// The receivers of a message. In either form of a list a byte stands for 8 of them at most, so a short datagram cannot
-/// ask for a long list.
+/// The encoded receivers of a message. Both list encodings hold at most 8 receivers per byte, so a short datagram
+/// cannot force a large allocation.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 enum Receivers<'a> {
     One(NodeId),
-    /// The first, then how many are left out before each of the others.
+    /// Delta encoding: the first id, then the number of ids skipped before each following one.
     Gaps(#[serde(serialize_with = "as_bytes")] &'a [u8]),
-    /// One bit a process, from `first` on, the lowest bit of a byte first.
+    /// A bitmap with one bit per process, starting at `first`, least significant bit first.
     Bits {
         first: u32,
         #[serde(serialize_with = "as_bytes")]
@@ -61,39 +62,39 @@ enum Receivers<'a> {
 }
 
 impl<'a> Frame<'a> {
-    /// The first frame of `bytes`, and what follows it.
-    pub fn take(bytes: &'a [u8]) -> Option<(Frame<'a>, &'a [u8])> {
+    /// Decodes the first frame of `bytes` and returns it with the remaining bytes.
+    pub fn decode(bytes: &'a [u8]) -> Option<(Frame<'a>, &'a [u8])> {
         postcard::take_from_bytes(bytes).ok()
     }
 
-    /// Writes the frame at the start of `room` and says how many bytes it took; `None` if it does not fit. What the room
-    /// held is lost either way.
-    pub fn write(&self, room: &mut [u8]) -> Option<usize> {
-        match postcard::to_slice(self, room) {
+    /// Encodes the frame at the start of `buffer` and returns its length, or `None` if it does not fit. The buffer may
+    /// be overwritten in either case.
+    pub fn write(&self, buffer: &mut [u8]) -> Option<usize> {
+        match postcard::to_slice(self, buffer) {
             Ok(written) => Some(written.len()),
             Err(postcard::Error::SerializeBufferFull) => None,
             Err(error) => unreachable!("a frame can be encoded: {error}"),
         }
     }
 
-    /// How many bytes it takes.
+    /// Returns the encoded size in bytes.
     pub fn size(&self) -> usize {
         wire::size(self)
     }
 }
 
-impl<'a> Head<'a> {
-    /// The head of a message; `list` is where a list of receivers is put. `None` if they take more than
-    /// [`RECEIVERS_BYTES_MAX`].
+impl<'a> FrameHeader<'a> {
+    /// Builds the header of `message`, using `list` as the buffer for the receiver list. Returns `None` if the list
+    /// exceeds [`RECEIVERS_BYTES_MAX`].
     ///
     /// # Panics
-    /// If there are no receivers or they are not in order.
-    pub fn of(message: &Message, list: &'a mut Vec<u8>) -> Option<Head<'a>> {
+    /// Panics if the receiver list is empty or not in ascending order.
+    pub fn of(message: &Message, list: &'a mut Vec<u8>) -> Option<FrameHeader<'a>> {
         let to = match &message.to {
-            To::One(to) => Receivers::One(*to),
-            To::Many(many) => Receivers::list(many, list)?,
+            Recipients::One(to) => Receivers::One(*to),
+            Recipients::Many(many) => Receivers::list(many, list)?,
         };
-        Some(Head {
+        Some(FrameHeader {
             from: message.from,
             to,
             incarnation: message.incarnation,
@@ -105,7 +106,7 @@ impl<'a> Head<'a> {
         })
     }
 
-    /// The message with this head and no body yet; `None` if its list of receivers is none.
+    /// Returns a message with this header and an empty body, or `None` if the receiver list is invalid.
     pub fn message(&self) -> Option<Message> {
         Some(Message {
             from: self.from,
@@ -132,15 +133,15 @@ impl<'a> Receivers<'a> {
         );
         list.clear();
         let bits = ((last - first) / 8 + 1) as usize;
-        // A gap takes a byte at least.
+        // Each gap takes at least one byte, so the bitmap is no larger in this case.
         if bits <= many.len() {
             if bits > RECEIVERS_BYTES_MAX {
                 return None;
             }
             list.resize(bits, 0);
             for NodeId(id) in many {
-                let place = id - first;
-                list[(place / 8) as usize] |= 1 << (place % 8);
+                let bit_index = id - first;
+                list[(bit_index / 8) as usize] |= 1 << (bit_index % 8);
             }
             return Some(Receivers::Bits {
                 first: *first,
@@ -149,8 +150,8 @@ impl<'a> Receivers<'a> {
         }
         let mut next = 0;
         for NodeId(id) in many {
-            let mut room = [0; 5];
-            let gap = postcard::to_slice(&(id - next), &mut room).expect("5 bytes hold any u32");
+            let mut buffer = [0; 5];
+            let gap = postcard::to_slice(&(id - next), &mut buffer).expect("5 bytes hold any u32");
             list.extend_from_slice(gap);
             if list.len() > RECEIVERS_BYTES_MAX {
                 return None;
@@ -160,10 +161,10 @@ impl<'a> Receivers<'a> {
         Some(Receivers::Gaps(list))
     }
 
-    fn read(&self) -> Option<To> {
+    fn read(&self) -> Option<Recipients> {
         let many: Vec<NodeId> = match *self {
-            Receivers::One(to) => return Some(To::One(to)),
-            // A longer list than a packer makes would take more memory than the table counts on.
+            Receivers::One(to) => return Some(Recipients::One(to)),
+            // The encoder never produces a longer list, and the reassembly table's memory bound relies on this limit.
             Receivers::Gaps(bytes) | Receivers::Bits { bits: bytes, .. }
                 if bytes.len() > RECEIVERS_BYTES_MAX =>
             {
@@ -191,11 +192,11 @@ impl<'a> Receivers<'a> {
                 many
             }
         };
-        (!many.is_empty()).then_some(To::Many(many))
+        (!many.is_empty()).then_some(Recipients::Many(many))
     }
 }
 
-/// A slice would be written as a list, item by item.
+/// Serializes a slice as a byte string. By default, serde would serialize it element by element.
 fn as_bytes<S: Serializer>(bytes: &&[u8], s: S) -> Result<S::Ok, S::Error> {
     s.serialize_bytes(bytes)
 }

@@ -1,36 +1,36 @@
-//! A message on its way from one process to another, or to several.
+//! In-flight unicast and multicast messages.
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::{SimTime, Span};
+use sim_core::kernel::time::{SimDuration, SimTime};
 
-/// A message on its way: its bytes, and what the receiver's engine wants to know of it.
+/// An in-flight message: the encoded body and the metadata that the receiver's engine needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
-    /// Who sent it.
+    /// The sender.
     pub from: NodeId,
-    /// Whom it is for.
-    pub to: To,
-    /// Which life of its sender's process sent it.
+    /// The receiver or receivers.
+    pub to: Recipients,
+    /// The sender's incarnation.
     pub incarnation: u32,
-    /// Its number among the messages of its sender: with sender, receiver and incarnation, its name.
+    /// The sender's sequence number. Together with the sender, receiver and incarnation, it identifies the message.
     pub number: u64,
-    /// The event of the send, at its sender.
+    /// The number of the send event at the sender.
     pub event: u64,
-    /// How many messages, one causing the next, led to it.
+    /// Causal depth: the length of the message chain that led to this message.
     pub depth: u32,
-    /// When it was sent, by the sender's clock.
+    /// Send time on the sender's clock.
     pub sent: SimTime,
-    /// How long the receiver keeps it before it arrives: the scenario's network.
-    pub delay: Span,
-    /// The message, encoded.
+    /// Time for which the receiver holds the message before delivery, to emulate the scenario's network.
+    pub delay: SimDuration,
+    /// The encoded message.
     pub body: Vec<u8>,
 }
 
-/// Whom a message is for.
+/// The destination of a message.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum To {
+pub enum Recipients {
     /// One process.
     One(NodeId),
-    /// Several, each once and in ascending order, at least one: one multicast datagram reaches them all.
+    /// A nonempty list of distinct processes in ascending order. One multicast datagram reaches all of them.
     Many(Vec<NodeId>),
 }

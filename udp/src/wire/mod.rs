@@ -1,44 +1,46 @@
-//! What is in a datagram: messages of the processes, packed, split and sealed.
+//! The datagram format: batching, fragmentation and integrity tags for protocol messages.
 //!
-//! The format, version 1: a header of 4 bytes (magic `0x6D`, version, and the [signer](Cluster::signer)), one or more frames in
-//! postcard's encoding, and a tag of 16 bytes over all that stands before it. A frame is a whole message or a part of one.
-//! A datagram is never longer than [`DATAGRAM_MAX`], so no path that carries IPv6 cuts it up.
+//! Version 1 of the format has a 4-byte header (magic `0x6D`, version, and the [signer](Cluster::signer)), one or more
+//! postcard-encoded frames, and a 16-byte tag over all preceding bytes. A frame holds a whole message or one fragment.
+//! A datagram never exceeds [`DATAGRAM_MAX`], so IP does not fragment it on any path that supports IPv6.
 //!
-//! Underneath is a fair-loss network, and this module stays one: nothing is acknowledged or repeated, a message may be
-//! lost, come twice or out of order. It never comes changed, for the tag covers all of it, and a split message comes
-//! whole or not at all. No socket and no clock: who calls says what time it is.
+//! Like the underlying network, this module provides fair-loss delivery. It does not acknowledge or retransmit, so a
+//! message may be lost, duplicated or reordered. The tag prevents corrupted messages from being delivered, and a
+//! fragmented message is delivered completely or not at all. The module uses no sockets or clocks: the caller supplies
+//! the current time.
 
 mod bounds;
 mod cluster;
 mod counts;
-mod fragments;
+mod decoder;
+mod encoder;
 mod frame;
 mod message;
-mod opener;
-mod packer;
+mod reassembly;
 #[cfg(test)]
 mod tests;
 
 pub use bounds::Bounds;
 pub use cluster::{Cluster, TAG_LEN, Tag};
 pub use counts::Counts;
-pub use message::{Message, To};
-pub use opener::{Opener, Refusal};
-pub use packer::{Packer, TooLarge};
+pub use decoder::{Decoder, RejectReason};
+pub use encoder::{Encoder, TooLarge};
+pub use message::{Message, Recipients};
 
-/// The longest datagram, in bytes of UDP payload.
+/// Maximum datagram size, in bytes of UDP payload.
 pub const DATAGRAM_MAX: usize = 1_200;
 
-/// The shortest datagram that can hold anything: a header, a byte, a tag.
+/// Minimum datagram size: a header, one byte and a tag.
 pub const DATAGRAM_MIN: usize = HEADER.len() + 1 + TAG_LEN;
 
-/// The largest number of frames in a datagram.
+/// Maximum number of frames in a datagram.
 pub const FRAMES_MAX: usize = 64;
 
-/// The shortest part of a message, but for its last one: so a message is not cut into more pieces than it is worth.
-pub const PART_MIN: usize = 512;
+/// Minimum size in bytes of every fragment except the last. This bounds the number of fragments per message.
+pub const FRAGMENT_MIN: usize = 512;
 
 /// The header of an unauthenticated datagram: magic, version, and a signer field of zero.
 ///
-/// The magic is outside the ranges of first bytes that STUN, DTLS, TURN and RTP share a socket with (RFC 9443).
+/// The magic byte is outside the first-byte ranges that demultiplex STUN, DTLS, TURN and RTP on a shared socket (RFC
+/// 9443).
 const HEADER: [u8; 4] = [0x6D, 1, 0, 0];

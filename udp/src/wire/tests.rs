@@ -1,5 +1,5 @@
-//! What the wire promises: what comes out is what went in, what is not ours is refused, memory is bounded, and every
-//! datagram, frame and part is accounted for at any moment.
+//! Tests of the wire format's guarantees: messages round-trip, invalid datagrams are rejected, memory is bounded, and
+//! the counters always account for every datagram, frame and fragment.
 
 use std::collections::BTreeMap;
 
@@ -10,12 +10,12 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::{SimTime, Span};
+use sim_core::kernel::time::{SimDuration, SimTime};
 
-use super::frame::{Frame, Head};
+use super::frame::{Frame, FrameHeader};
 use super::*;
 
-/// So many bytes, the same for the same seed.
+/// Returns `length` pseudorandom bytes determined by `seed`.
 fn bytes(seed: u64, length: usize) -> Vec<u8> {
     let mut bytes = vec![0; length];
     ChaCha8Rng::seed_from_u64(seed).fill_bytes(&mut bytes);
@@ -27,110 +27,110 @@ fn cluster() -> Cluster {
 }
 
 fn at(ms: u64) -> SimTime {
-    SimTime::ZERO.after(Span::from_millis(ms))
+    SimTime::ZERO.after(SimDuration::from_millis(ms))
 }
 
 fn message(number: u64, length: usize) -> Message {
     Message {
         from: NodeId(1),
-        to: To::One(NodeId(2)),
+        to: Recipients::One(NodeId(2)),
         incarnation: 0,
         number,
         event: 300,
         depth: 4,
         sent: at(1_500),
-        delay: Span::from_micros(250),
+        delay: SimDuration::from_micros(250),
         body: bytes(number, length),
     }
 }
 
-fn pack(messages: &[Message]) -> Vec<Vec<u8>> {
-    let mut packer = Packer::new(&cluster(), &Bounds::STANDARD);
+fn encode_all(messages: &[Message]) -> Vec<Vec<u8>> {
+    let mut encoder = Encoder::new(&cluster(), &Bounds::STANDARD);
     let mut datagrams = Vec::new();
     for message in messages {
-        packer
+        encoder
             .push(message, |bytes| datagrams.push(bytes.to_vec()))
             .unwrap();
     }
-    packer.flush(|bytes| datagrams.push(bytes.to_vec()));
+    encoder.flush(|bytes| datagrams.push(bytes.to_vec()));
     for datagram in &datagrams {
         assert!((DATAGRAM_MIN..=DATAGRAM_MAX).contains(&datagram.len()));
     }
     datagrams
 }
 
-/// A datagram of these frames, sealed: what a member of the cluster with other ideas could send.
-fn sealed(frames: &[Frame<'_>]) -> Vec<u8> {
+/// Builds a correctly tagged datagram from arbitrary frames, as a misbehaving cluster member could.
+fn tagged_datagram(frames: &[Frame<'_>]) -> Vec<u8> {
     let mut bytes = HEADER.to_vec();
     for frame in frames {
-        let mut room = [0; 2_000];
-        let length = frame.write(&mut room).unwrap();
-        bytes.extend_from_slice(&room[..length]);
+        let mut buffer = [0; 2_000];
+        let length = frame.write(&mut buffer).unwrap();
+        bytes.extend_from_slice(&buffer[..length]);
     }
-    seal(bytes)
+    append_tag(bytes)
 }
 
-fn seal(mut bytes: Vec<u8>) -> Vec<u8> {
+fn append_tag(mut bytes: Vec<u8>) -> Vec<u8> {
     let tag = cluster().tag(&bytes, NodeId(0)).unwrap();
     bytes.extend_from_slice(&tag);
     bytes
 }
 
-/// A datagram with one part of a message, its body cut from `offset` to `end`, which says that it has `total` bytes.
+/// Builds a datagram with one fragment that covers `offset..end` of the body and claims a total length of `total`.
 fn part(of: &Message, offset: usize, end: usize, total: usize) -> Vec<u8> {
     let mut list = Vec::new();
-    sealed(&[Frame::Part {
-        head: Head::of(of, &mut list).unwrap(),
+    tagged_datagram(&[Frame::Part {
+        head: FrameHeader::of(of, &mut list).unwrap(),
         total: u32::try_from(total).unwrap(),
         offset: u32::try_from(offset).unwrap(),
         bytes: &of.body[offset..end],
     }])
 }
 
-/// An opener whose sums are checked after every datagram.
-struct Checked {
-    opener: Opener,
+/// A decoder whose counter invariants are checked after every datagram.
+struct CheckedDecoder {
+    decoder: Decoder,
     bounds: Bounds,
     messages: Vec<Message>,
 }
 
-impl Checked {
-    fn new(bounds: Bounds) -> Checked {
-        Checked {
-            opener: Opener::new(&cluster(), &bounds),
+impl CheckedDecoder {
+    fn new(bounds: Bounds) -> CheckedDecoder {
+        CheckedDecoder {
+            decoder: Decoder::new(&cluster(), &bounds),
             bounds,
             messages: Vec::new(),
         }
     }
 
-    fn open(&mut self, datagram: &[u8], now: SimTime) -> Result<(), Refusal> {
+    fn open(&mut self, datagram: &[u8], now: SimTime) -> Result<(), RejectReason> {
         let messages = &mut self.messages;
         let result = self
-            .opener
-            .open(datagram, now, |message| messages.push(message.clone()));
+            .decoder
+            .decode(datagram, now, |message| messages.push(message.clone()));
         let counts = self.counts();
-        assert_eq!(counts.broken_rule(), None, "{counts:?}");
+        assert_eq!(counts.violated_invariant(), None, "{counts:?}");
         assert_eq!(counts.messages(), self.messages.len() as u64);
-        assert!(self.opener.table_bytes() <= self.bounds.table_bytes_max);
+        assert!(self.decoder.table_bytes() <= self.bounds.table_bytes_max);
         result
     }
 
     fn counts(&self) -> Counts {
-        *self.opener.counts()
+        *self.decoder.counts()
     }
 }
 
-fn to() -> impl Strategy<Value = To> {
+fn to() -> impl Strategy<Value = Recipients> {
     prop_oneof![
-        (0..3_u32).prop_map(|id| To::One(NodeId(id))),
+        (0..3_u32).prop_map(|id| Recipients::One(NodeId(id))),
         proptest::collection::btree_set(0..40_u32, 1..20)
-            .prop_map(|ids| To::Many(ids.into_iter().map(NodeId).collect())),
+            .prop_map(|ids| Recipients::Many(ids.into_iter().map(NodeId).collect())),
         proptest::collection::btree_set(any::<u32>(), 1..60)
-            .prop_map(|ids| To::Many(ids.into_iter().map(NodeId).collect())),
+            .prop_map(|ids| Recipients::Many(ids.into_iter().map(NodeId).collect())),
     ]
 }
 
-fn any_letter() -> impl Strategy<Value = Message> {
+fn any_message() -> impl Strategy<Value = Message> {
     let length = prop_oneof![4 => 0..300_usize, 2 => 1_000..1_300_usize, 2 => 0..70_000_usize];
     let small = (0..3_u32, to(), 0..2_u32, any::<u32>());
     let large = (any::<u64>(), any::<u64>(), any::<u64>(), any::<u64>());
@@ -142,19 +142,19 @@ fn any_letter() -> impl Strategy<Value = Message> {
         number: 0,
         event: large.0,
         sent: SimTime::from_nanos(large.1),
-        delay: Span::from_nanos(large.2),
+        delay: SimDuration::from_nanos(large.2),
         body: bytes(large.3, length),
     })
 }
 
-/// Messages with numbers, packed; how many datagrams there are of each is told by `copies`, their order by `seed`.
+/// Encodes and decodes numbered messages. Each datagram is delivered `copies` times, in an order shuffled by `seed`.
 fn exchange(messages: &[Message], copies: usize, seed: Option<u64>) -> Result<(), TestCaseError> {
-    let mut packer = Packer::new(&cluster(), &Bounds::STANDARD);
+    let mut encoder = Encoder::new(&cluster(), &Bounds::STANDARD);
     let mut datagrams: Vec<Vec<u8>> = Vec::new();
     let mut sent = BTreeMap::new();
     for message in messages {
         let before = datagrams.len();
-        let pushed = packer.push(message, |bytes| datagrams.push(bytes.to_vec()));
+        let pushed = encoder.push(message, |bytes| datagrams.push(bytes.to_vec()));
         if message.body.len() > Bounds::STANDARD.message_bytes_max as usize {
             prop_assert_eq!(pushed, Err(TooLarge::Body));
             prop_assert_eq!(datagrams.len(), before);
@@ -163,7 +163,7 @@ fn exchange(messages: &[Message], copies: usize, seed: Option<u64>) -> Result<()
         prop_assert_eq!(pushed, Ok(()));
         sent.insert(message.number, message);
     }
-    packer.flush(|bytes| datagrams.push(bytes.to_vec()));
+    encoder.flush(|bytes| datagrams.push(bytes.to_vec()));
     let mut all: Vec<&Vec<u8>> = datagrams.iter().collect();
     for _ in 1..copies {
         all.extend(&datagrams);
@@ -171,17 +171,17 @@ fn exchange(messages: &[Message], copies: usize, seed: Option<u64>) -> Result<()
     if let Some(seed) = seed {
         all.shuffle(&mut ChaCha8Rng::seed_from_u64(seed));
     }
-    let mut checked = Checked::new(Bounds::STANDARD);
+    let mut checked = CheckedDecoder::new(Bounds::STANDARD);
     for datagram in &all {
         prop_assert!(datagram.len() <= DATAGRAM_MAX);
         prop_assert_eq!(checked.open(datagram, at(0)), Ok(()));
     }
-    let mut came: BTreeMap<u64, usize> = BTreeMap::new();
+    let mut delivered: BTreeMap<u64, usize> = BTreeMap::new();
     for message in &checked.messages {
         prop_assert_eq!(Some(&message), sent.get(&message.number));
-        *came.entry(message.number).or_default() += 1;
+        *delivered.entry(message.number).or_default() += 1;
     }
-    for (number, times) in &came {
+    for (number, times) in &delivered {
         prop_assert!(
             *times == 1 || *times == copies,
             "{number} came {times} times"
@@ -190,9 +190,9 @@ fn exchange(messages: &[Message], copies: usize, seed: Option<u64>) -> Result<()
             prop_assert_eq!(*times, 1, "it was split");
         }
     }
-    // No more than 4 are unfinished at a time, so none had to give way.
+    // At most 4 messages are incomplete at a time, so none is evicted.
     prop_assert_eq!(checked.counts().evicted, 0);
-    prop_assert_eq!(came.len(), sent.len());
+    prop_assert_eq!(delivered.len(), sent.len());
     prop_assert_eq!(checked.counts().unfinished, 0);
     if seed.is_none() && copies == 1 {
         let order: Vec<u64> = checked
@@ -208,10 +208,10 @@ fn exchange(messages: &[Message], copies: usize, seed: Option<u64>) -> Result<()
 proptest! {
     #![proptest_config(Config { cases: 96, failure_persistence: None, ..Config::default() })]
 
-    // The point of it all: in any order, once or more often, what comes out is what went in, and all of it.
+    // The main property: every message is delivered intact despite reordering and duplication.
     #[test]
-    fn gives_what_was_sent(
-        mut messages in proptest::collection::vec(any_letter(), 1..5),
+    fn messages_survive_reordering_and_duplication(
+        mut messages in proptest::collection::vec(any_message(), 1..5),
         copies in 1..4_usize,
         seed in any::<Option<u64>>(),
     ) {
@@ -221,9 +221,9 @@ proptest! {
         exchange(&messages, copies, seed)?;
     }
 
-    // Many small messages, so that datagrams are filled to the brim.
+    // Many small messages fill the datagrams completely.
     #[test]
-    fn gives_many_small_ones(
+    fn batched_small_messages_round_trip(
         lengths in proptest::collection::vec(0..200_usize, 1..200),
         copies in 1..3_usize,
         seed in any::<Option<u64>>(),
@@ -232,45 +232,46 @@ proptest! {
         exchange(&messages, copies, seed)?;
     }
 
-    // More split messages than there is room for, shuffled: some are lost, none is invented or comes twice.
+    // Shuffled fragments overflow the table. Some messages are lost, but none is created or duplicated.
     #[test]
-    fn loses_but_never_invents(count in 5..12_u64, seed in any::<u64>()) {
+    fn eviction_never_creates_or_duplicates_messages(count in 5..12_u64, seed in any::<u64>()) {
         let messages: Vec<Message> = (0..count).map(|n| message(n, 5_000)).collect();
-        let mut datagrams = pack(&messages);
+        let mut datagrams = encode_all(&messages);
         datagrams.extend_from_within(..);
         datagrams.shuffle(&mut ChaCha8Rng::seed_from_u64(seed));
-        let mut checked = Checked::new(Bounds::STANDARD);
+        let mut checked = CheckedDecoder::new(Bounds::STANDARD);
         for datagram in &datagrams {
             prop_assert_eq!(checked.open(datagram, at(0)), Ok(()));
         }
-        let mut came: Vec<u64> = checked.messages.iter().map(|message| message.number).collect();
+        let mut delivered: Vec<u64> = checked.messages.iter().map(|message| message.number).collect();
         for message in &checked.messages {
             prop_assert_eq!(message, &messages[usize::try_from(message.number).unwrap()]);
         }
-        came.sort_unstable();
-        let all = came.len();
-        came.dedup();
-        prop_assert_eq!(all, came.len());
+        delivered.sort_unstable();
+        let all = delivered.len();
+        delivered.dedup();
+        prop_assert_eq!(all, delivered.len());
     }
 }
 
-// Version 1 is frozen: these bytes were put together by hand from the description, the tag by another HMAC.
+// Version 1 is frozen. These bytes were assembled by hand from the specification, and the tag was computed with
+// another HMAC implementation.
 #[test]
-fn the_format_is_version_one() {
+fn encoding_matches_version_1_test_vector() {
     let message = Message {
         from: NodeId(1),
-        to: To::Many([2, 3, 300].map(NodeId).to_vec()),
+        to: Recipients::Many([2, 3, 300].map(NodeId).to_vec()),
         incarnation: 5,
         number: 6,
         event: 300,
         depth: 7,
         sent: SimTime::from_nanos(8),
-        delay: Span::from_nanos(9),
+        delay: SimDuration::from_nanos(9),
         body: b"hello".to_vec(),
     };
     let mut single = message.clone();
-    single.to = To::One(NodeId(2));
-    let datagrams = pack(&[message, single]);
+    single.to = Recipients::One(NodeId(2));
+    let datagrams = encode_all(&[message, single]);
     let hex: String = datagrams[0].iter().map(|b| format!("{b:02x}")).collect();
     assert_eq!(
         hex,
@@ -278,10 +279,10 @@ fn the_format_is_version_one() {
             "6d010000",
             "00",                               // whole
             "01",                               // from
-            "01040200a802",                     // to, as gaps: 2, none left out, 296 left out
+            "01040200a802",                     // to, as gaps: 2, skip 0, skip 296
             "0506ac02070809",                   // incarnation, number, event, depth, sent, delay
             "0568656c6c6f",                     // body
-            "00010002",                         // whole, from, to one
+            "00010002",                         // whole, from, single receiver
             "0506ac020708090568656c6c6f",       // as above
             "71e0cfd9eb8ac384891cb18b8ef62cc3", // tag
         )
@@ -289,61 +290,61 @@ fn the_format_is_version_one() {
     assert_eq!(datagrams.len(), 1);
 }
 
-// Receivers that are close together take a bit each, so a group of 4,096 fits.
+// Dense receiver ids take one bit each, so a group of 4,096 fits.
 #[test]
 fn large_groups_fit() {
     let mut message = message(1, 3_000);
-    message.to = To::Many((7..7 + 4_096).map(NodeId).collect());
-    let mut checked = Checked::new(Bounds::STANDARD);
-    for datagram in pack(&[message.clone()]) {
+    message.to = Recipients::Many((7..7 + 4_096).map(NodeId).collect());
+    let mut checked = CheckedDecoder::new(Bounds::STANDARD);
+    for datagram in encode_all(&[message.clone()]) {
         checked.open(&datagram, at(0)).unwrap();
     }
     assert_eq!(checked.messages, [message.clone()]);
-    let mut packer = Packer::new(&cluster(), &Bounds::STANDARD);
+    let mut encoder = Encoder::new(&cluster(), &Bounds::STANDARD);
     for too_many in [
         (0..4_097).map(NodeId).collect::<Vec<_>>(),
         (0..400).map(|n| NodeId(n * 1_000)).collect(),
     ] {
-        message.to = To::Many(too_many);
-        let pushed = packer.push(&message, |_| unreachable!());
+        message.to = Recipients::Many(too_many);
+        let pushed = encoder.push(&message, |_| unreachable!());
         assert_eq!(pushed, Err(TooLarge::Receivers));
     }
-    packer.flush(|_| unreachable!());
+    encoder.flush(|_| unreachable!());
 }
 
-// Bodies at the limit go, one byte more does not, and nothing of it is sent.
+// A body at the limit is accepted. A body one byte longer is rejected, and nothing is sent.
 #[test]
-fn too_large_is_said() {
-    let mut packer = Packer::new(&cluster(), &Bounds::STANDARD);
-    let pushed = packer.push(&message(0, (64 << 10) + 1), |_| unreachable!());
+fn oversized_body_is_rejected() {
+    let mut encoder = Encoder::new(&cluster(), &Bounds::STANDARD);
+    let pushed = encoder.push(&message(0, (64 << 10) + 1), |_| unreachable!());
     assert_eq!(pushed, Err(TooLarge::Body));
-    packer.flush(|_| unreachable!());
-    assert_eq!(packer.push(&message(0, 64 << 10), |_| ()), Ok(()));
+    encoder.flush(|_| unreachable!());
+    assert_eq!(encoder.push(&message(0, 64 << 10), |_| ()), Ok(()));
 
     let large = Bounds {
         message_bytes_max: Bounds::MESSAGE_LIMIT,
         pair_bytes_max: 4 << 20,
         ..Bounds::STANDARD
     };
-    let mut packer = Packer::new(&cluster(), &large);
-    let mut checked = Checked::new(large);
-    let mut small = Checked::new(Bounds::STANDARD);
+    let mut encoder = Encoder::new(&cluster(), &large);
+    let mut checked = CheckedDecoder::new(large);
+    let mut small = CheckedDecoder::new(Bounds::STANDARD);
     let longest = message(0, 1 << 20);
-    packer
+    encoder
         .push(&longest, |bytes| {
             checked.open(bytes, at(0)).unwrap();
             small.open(bytes, at(0)).unwrap();
         })
         .unwrap();
-    packer.flush(|bytes| checked.open(bytes, at(0)).unwrap());
+    encoder.flush(|bytes| checked.open(bytes, at(0)).unwrap());
     assert_eq!(checked.messages, [longest]);
     assert_eq!(small.counts().parts_too_large, small.counts().parts);
-    assert_eq!(small.opener.table_bytes(), 0);
+    assert_eq!(small.decoder.table_bytes(), 0);
 }
 
 #[test]
-fn limits_that_make_no_sense_are_named() {
-    assert_eq!(Bounds::STANDARD.problem(), None);
+fn invalid_limits_are_reported() {
+    assert_eq!(Bounds::STANDARD.validation_error(), None);
     for broken in [
         Bounds {
             message_bytes_max: 1_199,
@@ -370,17 +371,17 @@ fn limits_that_make_no_sense_are_named() {
             ..Bounds::STANDARD
         },
     ] {
-        assert!(broken.problem().is_some(), "{broken:?}");
+        assert!(broken.validation_error().is_some(), "{broken:?}");
     }
 }
 
-// Each check has its own counter, and the first that fails is the one that counts.
+// Each check has its own counter, and only the first failed check is counted.
 #[test]
-fn refuses_in_order() {
-    let good = pack(&[message(1, 10)]).remove(0);
-    let changed = |place: usize| {
+fn first_failed_check_determines_reject_reason() {
+    let good = encode_all(&[message(1, 10)]).remove(0);
+    let changed = |index: usize| {
         let mut bytes = good.clone();
-        bytes[place] ^= 0x80;
+        bytes[index] ^= 0x80;
         bytes
     };
     let mut short = changed(0);
@@ -389,28 +390,28 @@ fn refuses_in_order() {
     long.resize(1_201, 0);
     let mut list = Vec::new();
     let small = message(1, 0);
-    let head = Head::of(&small, &mut list).unwrap();
-    let crowd = [Frame::Whole { head, body: &[] }; FRAMES_MAX + 1];
+    let head = FrameHeader::of(&small, &mut list).unwrap();
+    let many_frames = [Frame::Whole { head, body: &[] }; FRAMES_MAX + 1];
     let mut foreign = Vec::new();
-    let mut packer = Packer::new(&Cluster::new("other"), &Bounds::STANDARD);
-    packer.push(&message(1, 10), |_| ()).unwrap();
-    packer.flush(|bytes| foreign = bytes.to_vec());
-    let mut half = crowd_of(&crowd[..2]);
+    let mut encoder = Encoder::new(&Cluster::new("other"), &Bounds::STANDARD);
+    encoder.push(&message(1, 10), |_| ()).unwrap();
+    encoder.flush(|bytes| foreign = bytes.to_vec());
+    let mut half = untagged_datagram(&many_frames[..2]);
     half.push(0);
     let cases = [
-        (Vec::new(), Refusal::TooShort),
-        (short, Refusal::TooShort),
-        (long, Refusal::TooLong),
-        (changed(0), Refusal::Magic),
-        (changed(1), Refusal::Version),
-        (changed(2), Refusal::Flags),
-        (changed(3), Refusal::Flags),
-        (changed(4), Refusal::Tag),
-        (foreign, Refusal::Tag),
-        (seal(half), Refusal::Malformed),
-        (sealed(&crowd), Refusal::TooManyFrames),
+        (Vec::new(), RejectReason::TooShort),
+        (short, RejectReason::TooShort),
+        (long, RejectReason::TooLong),
+        (changed(0), RejectReason::Magic),
+        (changed(1), RejectReason::Version),
+        (changed(2), RejectReason::Flags),
+        (changed(3), RejectReason::Flags),
+        (changed(4), RejectReason::Tag),
+        (foreign, RejectReason::Tag),
+        (append_tag(half), RejectReason::Malformed),
+        (tagged_datagram(&many_frames), RejectReason::TooManyFrames),
     ];
-    let mut checked = Checked::new(Bounds::STANDARD);
+    let mut checked = CheckedDecoder::new(Bounds::STANDARD);
     for (datagram, why) in &cases {
         assert_eq!(checked.open(datagram, at(0)), Err(*why));
     }
@@ -428,75 +429,81 @@ fn refuses_in_order() {
         ..Counts::default()
     };
     assert_eq!(counts, expected);
-    assert_eq!(checked.open(&sealed(&crowd[1..]), at(0)), Ok(()));
+    assert_eq!(
+        checked.open(&tagged_datagram(&many_frames[1..]), at(0)),
+        Ok(())
+    );
     assert_eq!(checked.counts().whole, 64);
 }
 
-// Lists of receivers that no packer makes: of nobody, longer than a list may be, beyond the last id.
+// The encoder never produces receiver lists that are empty, too long or past the maximum id.
 #[test]
-fn impossible_lists_are_malformed() {
+fn invalid_receiver_lists_are_malformed() {
     let list = |form: &[u8], bytes: usize, byte: u8| {
         let length = u8::try_from(bytes % 128).unwrap() | 0x80;
         let high = u8::try_from(bytes / 128).unwrap();
         let mut frame = [&HEADER[..], &[0, 1], form, &[length, high]].concat();
         frame.resize(frame.len() + bytes, byte);
-        frame.extend_from_slice(&[0; 7]); // the rest of the head, and an empty body
-        seal(frame)
+        frame.extend_from_slice(&[0; 7]); // the rest of the frame header, and an empty body
+        append_tag(frame)
     };
     let last = [2, 0xff, 0xff, 0xff, 0xff, 0x0f];
-    let mut checked = Checked::new(Bounds::STANDARD);
+    let mut checked = CheckedDecoder::new(Bounds::STANDARD);
     for (datagram, result) in [
         (list(&[1], 512, 0), Ok(())),
-        (list(&[1], 513, 0), Err(Refusal::Malformed)),
-        (list(&[1], 0, 0), Err(Refusal::Malformed)),
-        (list(&[1], 9, 0x80), Err(Refusal::Malformed)),
+        (list(&[1], 513, 0), Err(RejectReason::Malformed)),
+        (list(&[1], 0, 0), Err(RejectReason::Malformed)),
+        (list(&[1], 9, 0x80), Err(RejectReason::Malformed)),
         (list(&[2, 9], 512, 1), Ok(())),
-        (list(&[2, 9], 513, 1), Err(Refusal::Malformed)),
-        (list(&[2, 9], 5, 0), Err(Refusal::Malformed)),
+        (list(&[2, 9], 513, 1), Err(RejectReason::Malformed)),
+        (list(&[2, 9], 5, 0), Err(RejectReason::Malformed)),
         (list(&last, 1, 1), Ok(())),
-        (list(&last, 1, 2), Err(Refusal::Malformed)),
-        (list(&[3], 1, 1), Err(Refusal::Malformed)),
+        (list(&last, 1, 2), Err(RejectReason::Malformed)),
+        (list(&[3], 1, 1), Err(RejectReason::Malformed)),
     ] {
         assert_eq!(checked.open(&datagram, at(0)), result);
     }
-    assert_eq!(checked.messages[2].to, To::Many(vec![NodeId(u32::MAX)]));
+    assert_eq!(
+        checked.messages[2].to,
+        Recipients::Many(vec![NodeId(u32::MAX)])
+    );
 }
 
-// The packer keeps to the number of frames that the opener takes.
+// The encoder respects the decoder's limit on frames per datagram.
 #[test]
-fn tiny_letters_are_not_too_many() {
+fn encoder_respects_frame_limit() {
     let mut tiny = message(0, 0);
-    (tiny.event, tiny.sent, tiny.delay) = (0, at(0), Span::ZERO);
-    let datagrams = pack(&vec![tiny; FRAMES_MAX + 1]);
+    (tiny.event, tiny.sent, tiny.delay) = (0, at(0), SimDuration::ZERO);
+    let datagrams = encode_all(&vec![tiny; FRAMES_MAX + 1]);
     assert_eq!(datagrams.len(), 2);
-    let mut checked = Checked::new(Bounds::STANDARD);
+    let mut checked = CheckedDecoder::new(Bounds::STANDARD);
     for datagram in &datagrams {
         checked.open(datagram, at(0)).unwrap();
     }
     assert_eq!(checked.messages.len(), FRAMES_MAX + 1);
 }
 
-fn crowd_of(frames: &[Frame<'_>]) -> Vec<u8> {
-    let mut bytes = sealed(frames);
+fn untagged_datagram(frames: &[Frame<'_>]) -> Vec<u8> {
+    let mut bytes = tagged_datagram(frames);
     bytes.truncate(bytes.len() - TAG_LEN);
     bytes
 }
 
-/// Datagrams of several kinds, and the messages in them.
+/// Returns sample messages of several kinds and the datagrams that encode them.
 fn samples() -> (Vec<Message>, Vec<Vec<u8>>) {
     let mut messages: Vec<Message> = (0..8).map(|n| message(n, 64)).collect();
     messages.extend((8..10).map(|n| message(n, 2_500)));
-    messages[3].to = To::Many((0..90).map(|n| NodeId(n * 3)).collect());
-    messages[9].to = To::Many([4, 1_000, u32::MAX].map(NodeId).to_vec());
-    let datagrams = pack(&messages);
+    messages[3].to = Recipients::Many((0..90).map(|n| NodeId(n * 3)).collect());
+    messages[9].to = Recipients::Many([4, 1_000, u32::MAX].map(NodeId).to_vec());
+    let datagrams = encode_all(&messages);
     (messages, datagrams)
 }
 
-// Damage on the way: nothing panics, nothing comes out that was not sent.
+// Corruption in transit never causes a panic or delivers a message that was not sent.
 #[test]
-fn damage_is_refused() {
+fn corrupted_datagrams_are_rejected() {
     let (messages, datagrams) = samples();
-    let mut checked = Checked::new(Bounds::STANDARD);
+    let mut checked = CheckedDecoder::new(Bounds::STANDARD);
     for datagram in &datagrams {
         for length in 0..datagram.len() {
             assert!(checked.open(&datagram[..length], at(0)).is_err());
@@ -533,10 +540,10 @@ fn damage_is_refused() {
     );
 }
 
-// A member of the cluster that seals nonsense: the parser and the table stand it too. Small bounds, so that every limit
-// is reached.
+// The parser and the reassembly table tolerate garbage with a valid tag. The bounds are small, so that every limit is
+// reached.
 #[test]
-fn sealed_nonsense_is_borne() {
+fn garbage_with_valid_tag_is_tolerated() {
     let (_, datagrams) = samples();
     let tight = Bounds {
         message_bytes_max: 4_000,
@@ -545,28 +552,28 @@ fn sealed_nonsense_is_borne() {
         pair_bytes_max: 5_000,
         pairs_max: 3,
         table_bytes_max: 140_000,
-        reassembly_timeout: Span::from_millis(50),
+        reassembly_timeout: SimDuration::from_millis(50),
     };
     let mut random = ChaCha8Rng::seed_from_u64(8);
     for bounds in [tight, Bounds::STANDARD] {
-        let mut checked = Checked::new(bounds);
+        let mut checked = CheckedDecoder::new(bounds);
         for round in 0..20_000 {
             let mut bytes = datagrams.choose(&mut random).unwrap().clone();
             bytes.truncate(bytes.len() - TAG_LEN);
-            // Heads and places of parts are at the front.
+            // Frame headers and fragment offsets are at the start of the datagram.
             let front = bytes.len().min(60);
             for _ in 0..random.random_range(1..=3) {
-                let place = random.random_range(HEADER.len()..front);
-                bytes[place] ^= 1 << random.random_range(0..8);
+                let index = random.random_range(HEADER.len()..front);
+                bytes[index] ^= 1 << random.random_range(0..8);
             }
-            let _ = checked.open(&seal(bytes), at(round / 4));
+            let _ = checked.open(&append_tag(bytes), at(round / 4));
         }
         for length in 5..=1_184 {
             let mut bytes = vec![0; length];
             random.fill_bytes(&mut bytes);
             bytes[..4].copy_from_slice(&HEADER);
             bytes[4] &= 1;
-            let _ = checked.open(&seal(bytes), at(6_000));
+            let _ = checked.open(&append_tag(bytes), at(6_000));
         }
         let counts = checked.counts();
         assert!(counts.malformed > 100 && counts.opened > 100, "{counts:?}");
@@ -575,29 +582,29 @@ fn sealed_nonsense_is_borne() {
     }
 }
 
-/// Changes bits and bytes, cuts, repeats or adds.
+/// Randomly flips bits, replaces or inserts bytes, truncates, or repeats a suffix.
 fn mutate(bytes: &mut Vec<u8>, random: &mut ChaCha8Rng) {
     for _ in 0..random.random_range(1..=4) {
-        let place = random.random_range(0..bytes.len());
+        let index = random.random_range(0..bytes.len());
         match random.random_range(0..6) {
-            0 => bytes[place] = random.random(),
-            1 => bytes.truncate(place.max(1)),
-            2 => bytes.extend_from_within(place..),
-            3 => bytes.insert(place, random.random()),
-            _ => bytes[place] ^= 1 << random.random_range(0..8),
+            0 => bytes[index] = random.random(),
+            1 => bytes.truncate(index.max(1)),
+            2 => bytes.extend_from_within(index..),
+            3 => bytes.insert(index, random.random()),
+            _ => bytes[index] ^= 1 << random.random_range(0..8),
         }
     }
 }
 
-// Parts that contradict what is known are dropped, and the message still comes out as its first parts had it.
+// Conflicting fragments are dropped, and the message is reassembled from those that arrived first.
 #[test]
-fn parts_that_do_not_fit_are_dropped() {
+fn conflicting_fragments_are_dropped() {
     let sent = message(1, 3_000);
     let mut other = message(1, 3_000);
     other.body = message(2, 3_000).body;
     let mut head = sent.clone();
     head.depth += 1;
-    let mut checked = Checked::new(Bounds::STANDARD);
+    let mut checked = CheckedDecoder::new(Bounds::STANDARD);
     let mut open = |bytes: Vec<u8>| {
         checked.open(&bytes, at(0)).unwrap();
         checked.counts()
@@ -623,13 +630,13 @@ fn parts_that_do_not_fit_are_dropped() {
     assert_eq!(checked.messages, [sent]);
 }
 
-// A fifth unfinished message of a pair takes the place of the oldest; other pairs, and other lives, are not touched by
-// numbers that are the same.
+// A pair's fifth incomplete message evicts its oldest. Equal sequence numbers in other pairs or incarnations do not
+// collide.
 #[test]
-fn the_oldest_gives_way() {
-    let mut checked = Checked::new(Bounds::STANDARD);
+fn oldest_incomplete_message_is_evicted() {
+    let mut checked = CheckedDecoder::new(Bounds::STANDARD);
     let mut stranger = message(0, 3_000);
-    stranger.to = To::One(NodeId(9));
+    stranger.to = Recipients::One(NodeId(9));
     checked
         .open(&part(&stranger, 0, 1_000, 3_000), at(0))
         .unwrap();
@@ -638,10 +645,10 @@ fn the_oldest_gives_way() {
         checked.open(&first, at(number)).unwrap();
     }
     assert_eq!(checked.counts().evicted, 1);
-    let mut reborn = message(4, 2_000);
-    reborn.incarnation = 1;
+    let mut restarted = message(4, 2_000);
+    restarted.incarnation = 1;
     checked
-        .open(&part(&reborn, 0, 1_000, 2_000), at(9))
+        .open(&part(&restarted, 0, 1_000, 2_000), at(9))
         .unwrap();
     assert_eq!(checked.counts().evicted, 2);
     for number in 2..5 {
@@ -649,7 +656,7 @@ fn the_oldest_gives_way() {
         checked.open(&last, at(9)).unwrap();
     }
     checked
-        .open(&part(&reborn, 1_000, 2_000, 2_000), at(9))
+        .open(&part(&restarted, 1_000, 2_000, 2_000), at(9))
         .unwrap();
     checked
         .open(&part(&stranger, 1_000, 2_000, 3_000), at(9))
@@ -657,17 +664,17 @@ fn the_oldest_gives_way() {
     checked
         .open(&part(&stranger, 2_000, 3_000, 3_000), at(9))
         .unwrap();
-    let came: Vec<u64> = checked
+    let delivered: Vec<u64> = checked
         .messages
         .iter()
         .map(|message| message.number)
         .collect();
-    assert_eq!(came, [2, 3, 4, 4, 0]);
+    assert_eq!(delivered, [2, 3, 4, 4, 0]);
     let counts = checked.counts();
     assert_eq!((counts.parts_evicted, counts.parts_waiting), (2, 0));
 }
 
-// Bytes are limited too, where messages may be long: then fewer are kept than there is room for by number.
+// With long messages, the byte limit of a pair applies before its message limit.
 #[test]
 fn bytes_of_a_pair_are_bounded() {
     let bounds = Bounds {
@@ -675,7 +682,7 @@ fn bytes_of_a_pair_are_bounded() {
         pair_bytes_max: 5_000,
         ..Bounds::STANDARD
     };
-    let mut checked = Checked::new(bounds);
+    let mut checked = CheckedDecoder::new(bounds);
     let messages: Vec<Message> = (0..3).map(|number| message(number, 3_000)).collect();
     for (offset, last) in [(0, 3), (1_000, 2)] {
         for sent in &messages[..last] {
@@ -683,7 +690,7 @@ fn bytes_of_a_pair_are_bounded() {
             checked.open(&bytes, at(0)).unwrap();
         }
     }
-    // Three firsts and two seconds are as many bytes as there may be.
+    // Three first fragments and two second fragments reach the byte limit exactly.
     assert_eq!(checked.counts().parts_waiting, 5);
     checked
         .open(&part(&messages[2], 1_000, 1_001, 1_001), at(0))
@@ -702,44 +709,45 @@ fn bytes_of_a_pair_are_bounded() {
     assert_eq!(checked.messages, messages[1..]);
 }
 
-// Five seconds are patience, one nanosecond more is too long; a name is forgotten after that too.
+// A message expires one nanosecond after the five-second timeout. So does the id of a completed message.
 #[test]
-fn unfinished_letters_expire() {
+fn incomplete_messages_expire() {
     let sent = message(1, 2_000);
     let first = part(&sent, 0, 1_000, 2_000);
     let last = part(&sent, 1_000, 2_000, 2_000);
-    let mut checked = Checked::new(Bounds::STANDARD);
+    let mut checked = CheckedDecoder::new(Bounds::STANDARD);
     checked.open(&first, at(1)).unwrap();
     checked.open(&last, at(5_001)).unwrap();
     assert_eq!(checked.counts().joined, 1);
     checked.open(&first, at(5_001)).unwrap();
     assert_eq!(checked.counts().parts_late, 1);
 
-    let late = at(5_001).after(Span::from_nanos(1));
+    let late = at(5_001).after(SimDuration::from_nanos(1));
     checked.open(&first, late).unwrap();
     assert_eq!(checked.counts().unfinished, 1);
     checked.open(&last, at(20_000)).unwrap();
     let counts = checked.counts();
     assert_eq!((counts.expired, counts.parts_expired), (1, 1));
     assert_eq!((counts.unfinished, counts.joined), (1, 1));
-    checked.opener.expire(at(40_000));
+    checked.decoder.expire(at(40_000));
     let counts = checked.counts();
-    assert_eq!((counts.expired, counts.broken_rule()), (2, None));
-    assert_eq!(checked.opener.table_bytes(), 0);
-    // A clock that steps back is no reason to drop anything.
+    assert_eq!((counts.expired, counts.violated_invariant()), (2, None));
+    assert_eq!(checked.decoder.table_bytes(), 0);
+    // Nothing expires when the clock steps backward.
     checked.open(&first, at(40_000)).unwrap();
     checked.open(&last, at(1)).unwrap();
     assert_eq!(checked.messages, [sent.clone(), sent]);
 }
 
-// First parts from everybody to everybody: memory stays within its bound, and an honest pair still gets through.
+// Under a flood of first fragments from many senders, memory stays bounded and a correct sender's message is still
+// delivered.
 #[test]
-fn a_flood_of_first_parts_is_bounded() {
+fn fragment_flood_uses_bounded_memory() {
     let bounds = Bounds {
         table_bytes_max: 2 << 20,
         ..Bounds::STANDARD
     };
-    let mut checked = Checked::new(bounds);
+    let mut checked = CheckedDecoder::new(bounds);
     let mut flood = message(0, 1_000);
     for number in 0..20_000_u32 {
         flood.from = NodeId(number % 1_000 + 10);
@@ -751,7 +759,7 @@ fn a_flood_of_first_parts_is_bounded() {
     let counts = checked.counts();
     assert!((900..1_000).contains(&counts.unfinished), "{counts:?}");
     assert_eq!(counts.unfinished + counts.evicted, 20_000);
-    // Second parts need room too.
+    // Second fragments also count toward the limit.
     for number in 19_000..20_000_u32 {
         flood.from = NodeId(number % 1_000 + 10);
         flood.number = u64::from(number);
@@ -760,17 +768,17 @@ fn a_flood_of_first_parts_is_bounded() {
         checked.open(&second, at(0)).unwrap();
     }
     let honest = message(1, 60_000);
-    for datagram in pack(std::slice::from_ref(&honest)) {
+    for datagram in encode_all(std::slice::from_ref(&honest)) {
         checked.open(&datagram, at(0)).unwrap();
     }
     assert_eq!(checked.messages, [honest]);
 
-    // Where there is memory enough, the number of pairs is the limit.
+    // With enough memory, the limit on the number of pairs applies.
     let bounds = Bounds {
         pairs_max: 500,
         ..Bounds::STANDARD
     };
-    let mut checked = Checked::new(bounds);
+    let mut checked = CheckedDecoder::new(bounds);
     for number in 0..600_u32 {
         flood.from = NodeId(number);
         let first = part(&flood, 0, 1_000, 65_536);
@@ -778,14 +786,14 @@ fn a_flood_of_first_parts_is_bounded() {
     }
     assert_eq!(checked.counts().unfinished, 500);
 
-    // The same to groups, whose lists cost too, against the smallest table there can be.
+    // Flood the smallest allowed table with multicasts, whose receiver lists also use memory.
     let bounds = Bounds {
         table_bytes_max: 256 << 10,
         ..Bounds::STANDARD
     };
-    let mut checked = Checked::new(bounds);
+    let mut checked = CheckedDecoder::new(bounds);
     for number in 0..2_000_u32 {
-        flood.to = To::Many((number..number + 4_096).map(NodeId).collect());
+        flood.to = Recipients::Many((number..number + 4_096).map(NodeId).collect());
         flood.number = u64::from(number);
         checked.open(&part(&flood, 0, 600, 65_536), at(0)).unwrap();
     }
@@ -794,32 +802,36 @@ fn a_flood_of_first_parts_is_bounded() {
 
 #[test]
 fn only_members_can_send_to_a_node_with_keys() {
-    let member = |seed, node| cluster().with_keys(Keyring::of_seed(seed, NodeId(node)));
+    let member = |seed, node| cluster().with_keys(Keyring::from_seed(seed, NodeId(node)));
     let open = |sender: Cluster, receiver: Cluster| {
-        let mut packer = Packer::new(&sender, &Bounds::STANDARD);
-        let mut opener = Opener::new(&receiver, &Bounds::STANDARD);
+        let mut encoder = Encoder::new(&sender, &Bounds::STANDARD);
+        let mut decoder = Decoder::new(&receiver, &Bounds::STANDARD);
         let mut result = None;
-        packer.push(&message(1, 8), |_| ()).unwrap();
-        packer.flush(|datagram| result = Some(opener.open(datagram, at(0), |_| ())));
+        encoder.push(&message(1, 8), |_| ()).unwrap();
+        encoder.flush(|datagram| result = Some(decoder.decode(datagram, at(0), |_| ())));
         result.unwrap()
     };
     // The message is from node 1 to node 2.
     assert_eq!(open(member(7, 1), member(7, 2)), Ok(()));
-    assert_eq!(open(cluster(), member(7, 2)), Err(Refusal::Tag), "no keys");
+    assert_eq!(
+        open(cluster(), member(7, 2)),
+        Err(RejectReason::Tag),
+        "no keys"
+    );
     assert_eq!(
         open(member(8, 1), member(7, 2)),
-        Err(Refusal::Tag),
+        Err(RejectReason::Tag),
         "other keys"
     );
     assert_eq!(
         open(member(7, 1), member(7, 3)),
-        Err(Refusal::Tag),
+        Err(RejectReason::Tag),
         "redirected"
     );
     assert_eq!(
         open(member(7, 1), member(7, 1)),
-        Err(Refusal::Tag),
+        Err(RejectReason::Tag),
         "reflected"
     );
-    assert_eq!(open(member(7, 1), cluster()), Err(Refusal::Flags));
+    assert_eq!(open(member(7, 1), cluster()), Err(RejectReason::Flags));
 }

@@ -1,8 +1,8 @@
-//! One chart of each kind, with data such as a sweep gives.
+//! One example chart of each kind, with data that resembles sweep results.
 
-use viz::{Axis, Chart, Heat, Point, Scale, Series, Shape, Unit};
+use viz::{Axis, Chart, HeatMap, Point, Scale, Series, Shape, Unit};
 
-/// Every kind of chart by the name of its file.
+/// Returns every example chart with its file stem.
 pub fn all() -> Vec<(&'static str, Chart)> {
     vec![
         ("messages", messages()),
@@ -13,7 +13,7 @@ pub fn all() -> Vec<(&'static str, Chart)> {
     ]
 }
 
-/// Lines with confidence bars, theory and fits, a zero that a log axis cannot show.
+/// Returns a line chart with error bars, theoretical and fitted curves, and a zero that the log axis must omit.
 pub fn messages() -> Chart {
     let ns = [4.0, 8.0, 16.0, 32.0, 64.0, 128.0];
     let line = |name: &str, theory: &str, cost: fn(f64) -> f64, spread: f64| {
@@ -46,7 +46,7 @@ pub fn messages() -> Chart {
     let best_effort = line("best effort", "n−1", |n| n - 1.0, 0.05);
     Chart {
         subtitle: "one multicast, no faults, 20 seeds a point; bars: 95 % confidence".to_owned(),
-        ..Chart::of_series(
+        ..Chart::from_series(
             "Messages against group size",
             Axis::log("nodes n").with_ticks(ns.to_vec()),
             Axis::log("messages"),
@@ -55,7 +55,7 @@ pub fn messages() -> Chart {
     }
 }
 
-/// Steps of two distributions.
+/// Returns the CDFs of three latency distributions.
 pub fn latencies() -> Chart {
     let samples = |median: f64, tail: f64| -> Vec<f64> {
         let share = |index: u32| f64::from(index) / 60.0;
@@ -65,22 +65,22 @@ pub fn latencies() -> Chart {
     };
     Chart {
         subtitle: "59 deliveries each, log-normal delays".to_owned(),
-        ..Chart::of_series(
+        ..Chart::from_series(
             "Latency of delivery",
             Axis::linear("latency").with_unit(Unit::Nanoseconds),
             Axis::linear("deliveries at most so late")
-                .with_unit(Unit::Share)
+                .with_unit(Unit::Fraction)
                 .with_range(0.0, 1.0),
             vec![
-                Series::distribution("best effort", &samples(1.0, 0.4)),
-                Series::distribution("majority ack", &samples(2.5, 0.5)),
-                Series::distribution("fixed sequencer", &samples(2.0, 0.8)),
+                Series::cdf("best effort", &samples(1.0, 0.4)),
+                Series::cdf("majority ack", &samples(2.5, 0.5)),
+                Series::cdf("fixed sequencer", &samples(2.0, 0.8)),
             ],
         )
     }
 }
 
-/// Curves over time with bands.
+/// Returns curves over time with confidence bands.
 pub fn infection() -> Chart {
     let curve = |name: &str, fanout: f64, spread: f64| {
         let mut infected = 1.0;
@@ -100,7 +100,7 @@ pub fn infection() -> Chart {
     };
     Chart {
         subtitle: "1000 nodes; bands: 95 % confidence of the mean over 50 seeds".to_owned(),
-        ..Chart::of_series(
+        ..Chart::from_series(
             "Spread of one rumour",
             Axis::linear("round"),
             Axis::linear("infected nodes"),
@@ -113,7 +113,8 @@ pub fn infection() -> Chart {
     }
 }
 
-/// Throughput against latency, joined in the order of the load, with a legend too wide for the side.
+/// Returns a chart of latency against throughput, with points connected in order of offered load. Its legend is too
+/// wide to fit beside the plot.
 pub fn load() -> Chart {
     let line = |name: &str, most: f64, base: f64| {
         let points = (1..=9).map(|step| {
@@ -129,7 +130,7 @@ pub fn load() -> Chart {
         });
         Series::new(name, Shape::Line, points.collect())
     };
-    Chart::of_series(
+    Chart::from_series(
         "A server that is asked for more than it can do",
         Axis::linear("throughput").with_unit(Unit::Named("calls/s".to_owned())),
         Axis::linear("99th percentile of call latency").with_unit(Unit::Nanoseconds),
@@ -149,7 +150,7 @@ pub fn load() -> Chart {
     )
 }
 
-/// Two parameters and the share of nodes that were reached.
+/// Returns a heat map of the fraction of nodes reached, by loss rate and fanout.
 pub fn heat() -> Chart {
     let losses = [0.0, 0.05, 0.1, 0.2, 0.3, 0.4, 0.5];
     let fanouts = [1.0, 2.0, 3.0, 4.0, 6.0, 8.0];
@@ -173,9 +174,9 @@ pub fn heat() -> Chart {
     values[5][6] = None;
     let value = Axis {
         scale: Scale::Linear,
-        ..Axis::linear("nodes reached").with_unit(Unit::Share)
+        ..Axis::linear("nodes reached").with_unit(Unit::Fraction)
     };
-    let heat = Heat {
+    let heat = HeatMap {
         columns: losses.iter().map(|loss| format!("{loss}")).collect(),
         rows: fanouts.iter().map(|fanout| format!("{fanout}")).collect(),
         values,
@@ -183,7 +184,7 @@ pub fn heat() -> Chart {
     };
     Chart {
         subtitle: "push gossip, 1000 nodes, mean of 20 seeds".to_owned(),
-        ..Chart::of_heat(
+        ..Chart::from_heat_map(
             "How many nodes a rumour reaches",
             Axis::linear("loss"),
             Axis::linear("fanout"),

@@ -1,4 +1,4 @@
-//! Draws one chart of each kind into a folder: `cargo run -p stormglass-viz --example gallery -- FOLDER`.
+//! Writes one chart of each kind to a directory: `cargo run -p stormglass-viz --example gallery -- DIR`.
 
 mod charts;
 

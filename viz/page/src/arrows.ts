@@ -1,19 +1,19 @@
-// Messages as arrows between lanes, and which of them cross a window: also those that begin above it and end below.
+// Finds the message arrows that cross the viewport, including those that start above it and end below it.
 
 import { NONE, type Run } from "./run.ts";
 
 const BLOCK = 256;
 
-/** All arrows of a run, in the order of their ends. */
+/** All arrows of a run, ordered by end event. */
 export class Arrows {
-  /** The earliest beginning of an arrow that ends in each block of events; 0 where nobody has asked yet. */
+  /** For each block of events, the earliest start of an arrow that ends in the block, or 0 if not yet computed. */
   private readonly earliest: Int32Array;
 
   constructor(private readonly run: Run) {
     this.earliest = new Int32Array(Math.ceil(run.count / BLOCK));
   }
 
-  /** The ends of arrows that touch the events from `first` to `last`, at most `most`. */
+  /** Returns the end events of up to `most` arrows that overlap the events from `first` to `last`. */
   across(first: number, last: number, most: number): number[] {
     const { run } = this;
     const found: number[] = [];
@@ -39,7 +39,7 @@ export class Arrows {
   }
 }
 
-/** Does an arrow end in this event? One leads from each message that was sent to what became of it. */
+/** Returns whether an arrow ends at this event. An arrow leads from each send to the message's outcome. */
 export function isArrow(run: Run, event: number): boolean {
   const cause = run.cause[event];
   return cause !== NONE && run.peer[event] !== NONE && run.node[cause] !== NONE && run.kind[event] !== run.send;

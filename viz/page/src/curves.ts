@@ -1,4 +1,4 @@
-// Figures over the time of a run, below the overview and on its axis: a curve each, with faults shaded.
+// Time series charts below the overview, on the same axis: one chart per metric, with faults shaded.
 
 import type { Course } from "./data.ts";
 import { el, the } from "./dom.ts";
@@ -8,10 +8,10 @@ import type { Axis } from "./rows.ts";
 import type { Run } from "./run.ts";
 import { length, many } from "./words.ts";
 
-/** How high a curve is, in pixels. */
+/** Chart height, in pixels. */
 const HEIGHT = 34;
 
-/** What a number of a figure means. */
+/** Formats a metric value with its unit. */
 export function figure(value: number, unit: string): string {
   const short = Number(value.toPrecision(3));
   if (unit === "ns") return length(value);
@@ -19,19 +19,19 @@ export function figure(value: number, unit: string): string {
   return [many(short), unit].filter(Boolean).join(" ");
 }
 
-/** The curves in their element. */
+/** The container of the time series charts. */
 export class Curves {
   private readonly place = the("curves");
 
-  /** Draws those of a run, as wide as its overview. */
+  /** Draws a run's charts at the width of its overview. */
   draw(run: Run, overview: Overview, width: number, axis: Axis, inks: Inks): void {
     const courses = run.about.courses ?? [];
     const drawn = courses.map((course) => {
       const known = course.points.filter((point): point is [number, number] => point[1] !== null);
       const most = Math.max(...known.map(([, value]) => value), 0);
-      const told = known.length === 0 ? "nothing was measured" : `up to ${figure(most, course.unit)}`;
+      const told = known.length === 0 ? "no data" : `max ${figure(most, course.unit)}`;
       const label = el("small", {}, told);
-      const canvas = el("canvas", { role: "img", "aria-label": `${course.name} over the time of the run: ${told}` });
+      const canvas = el("canvas", { role: "img", "aria-label": `${course.name} over time: ${told}` });
       const x = (time: number) => overview.placeOf(time, axis) * width;
       canvas.addEventListener("mousemove", (move) => {
         const near = known.reduce((one, other) => (Math.abs(x(other[0]) - move.offsetX) < Math.abs(x(one[0]) - move.offsetX) ? other : one), known[0]);
@@ -51,7 +51,7 @@ function sketch(canvas: HTMLCanvasElement, run: Run, { points }: Course, most: n
   canvas.style.height = `${HEIGHT}px`;
   const ink = canvas.getContext("2d") as CanvasRenderingContext2D;
   ink.scale(sharp, sharp);
-  // In one path, faults at the same time are no darker.
+  // Use a single path so that overlapping faults are not shaded darker.
   ink.beginPath();
   for (const span of run.spans) {
     if (span.from === 0 && span.to === run.count) continue;
@@ -71,7 +71,7 @@ function sketch(canvas: HTMLCanvasElement, run: Run, { points }: Course, most: n
   for (const [time, value] of points) {
     if (value !== null) {
       const [place, y] = [x(time), HEIGHT - 2 - (value / (most || 1)) * (HEIGHT - 4)];
-      // Alone between two gaps, a point is a dot.
+      // Draw an isolated point as a dot.
       if (!isOn) ink.moveTo(place - 1, y);
       ink.lineTo(place, y);
     }

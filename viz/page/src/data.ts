@@ -1,19 +1,19 @@
-// What the command has put into the page: a script element a run, of a type that no browser runs. Its text is base64 (so nothing
-// in it can end the element) of a zlib stream: the length of a JSON document, the document, and the events in columns, which are arrays
-// as a browser has them. So there is nothing to read one by one, whatever the number of events is.
+// Decodes the trace data that the CLI embeds in the HTML file. Each run is a non-executable script element that contains a zlib stream in
+// base64, so the data cannot close the element. The stream holds the length of a JSON document, the document, and the events as columns in
+// typed array layout. Events therefore need no individual parsing.
 
-/** What a run is and how it came out: `result.json` of its folder, as far as the page needs it. */
+/** The fields of the run directory's `result.json` that the viewer uses. */
 export interface Result {
   scenario: string;
   variant: string | null;
-  /** What the scenario is about; missing or empty if nobody said. */
+  /** The scenario's description. May be missing or empty. */
   about?: string;
-  /** As text, for it may have more digits than a number can hold. */
+  /** The seed, as a string because it may exceed the precision of a JavaScript number. */
   seed: string;
   params: Record<string, unknown>;
   nodes: number;
   protocol: string;
-  /** The same without what is as usual. */
+  /** The protocol without its default settings. */
   protocol_brief?: string;
   links: string;
   verdict: string;
@@ -25,13 +25,13 @@ export interface Result {
   again: string;
 }
 
-/** An expectation and what became of it. */
+/** An assertion and its result. */
 export interface Finding {
   expect: string;
   kind: string;
   name: string;
   number: string;
-  /** What it says, in a sentence; missing or empty if it has no name of its own. */
+  /** A one-sentence description. Missing or empty if the assertion has no name of its own. */
   meaning?: string;
   verdict: Status;
   meant_to_break: boolean;
@@ -41,7 +41,7 @@ export interface Finding {
   violation: Violation | null;
 }
 
-/** How a property was broken, and why. */
+/** A property violation and its explanation. */
 export interface Violation {
   what: string;
   since_event: number;
@@ -50,7 +50,7 @@ export interface Violation {
   why: { event: number | null; text: string; cause: string | null; line: number | null }[];
 }
 
-/** All but the events. */
+/** All data of a run except its events. */
 export interface About {
   result: Result;
   kinds: string[];
@@ -58,67 +58,67 @@ export interface About {
   texts: string[];
   faults: string[];
   events: number;
-  /** How many bytes a number has in each column. */
+  /** Bytes per value in each column. */
   widths: number[];
   left_out: number;
   lights: Stood[];
   states: State[];
-  /** Missing if there are none. */
+  /** Network partitions. Missing if there are none. */
   splits?: Split[];
-  /** What each node is, `broker`; missing if they are all the same. */
+  /** The role of each node, such as `broker`. Missing if all nodes have the same role. */
   roles?: string[];
   courses?: Course[];
-  /** The first event that the other run on the page does not have. */
+  /** The first event that is absent from the other run in the viewer. */
   parts: number | null;
 }
 
-/** What has become of an expectation, or how it stands. */
+/** The final or intermediate status of an assertion. */
 export type Status = "held" | "violated" | "pending" | "not_exercised";
 
-/** From an event on, an expectation stood like this. */
+/** A change in an assertion's status at an event. */
 export interface Stood {
   event: number;
   sentence: string;
   status: Status;
 }
 
-/** From an event on, the state of a node was another. */
+/** A change in a node's state at an event. */
 export interface State {
   event: number;
   node: number;
-  /** From the lines before to these: so many stay, so many go, and some come. Behind the last step all stay. */
+  /** A line diff from the previous state. Each step keeps, deletes and inserts lines. Lines after the last step are kept. */
   steps: [stay: number, go: number, come: string[]][];
 }
 
-/** A figure over the time of a run. */
+/** A time series of a metric. */
 export interface Course {
   name: string;
-  /** `ns`, `bytes`, `share`, or a word. */
+  /** `ns`, `bytes`, `share`, or a custom unit. */
   unit: string;
-  /** Virtual time in nanoseconds and the figure then; null where there was nothing to measure. */
+  /** Pairs of virtual time in nanoseconds and value. The value is null if there were no samples. */
   points: [number, number | null][];
 }
 
-/** A partition: nodes of different groups cannot talk. */
+/** A network partition. Nodes in different groups cannot communicate. */
 export interface Split {
-  /** Its place in `faults`. */
+  /** Index into `faults`. */
   fault: number;
-  /** The group of each node; null for one that reaches everybody. Empty if there are no groups. */
+  /** The group of each node, or null for a node that can reach all others. Empty if there are no groups. */
   groups: (number | null)[];
-  /** Only what group 0 sends to group 1 is cut. */
+  /** Whether only messages from group 0 to group 1 are dropped. */
   one_way: boolean;
 }
 
-/** A column, in whatever array it fits. */
+/** A column, stored in a typed array that is wide enough for its values. */
 export type Column = Int8Array | Int16Array | Int32Array | Float64Array;
 
-/** The columns, a number an event in each. Where there may be none of something, -1 says so. */
+/** The event columns, each with one value per event. In optional columns, -1 means none. */
 export interface Columns {
-  /** The number by which reports and commands name the event. */
+  /** The event ID used in reports and commands. */
   id: Column;
   /** Virtual time in nanoseconds. */
   at: Column;
-  /** How many numbers before it its cause is; 0 if it has none. */
+  /** The event's ID minus the ID of its cause, or 0 if it has no cause. */
   cause: Column;
   node: Column;
   kind: Column;
@@ -127,22 +127,22 @@ export interface Columns {
   peer: Column;
   fault: Column;
   fate: Column;
-  /** For how long a timer was set, in nanoseconds. */
+  /** Timer duration, in nanoseconds. */
   span: Column;
 }
 
-/** The order in which they stand. */
+/** The order of the columns in the stream. */
 const ORDER: (keyof Columns)[] = ["id", "at", "cause", "node", "kind", "text", "msg", "peer", "fault", "fate", "span"];
-/** Of these each number is the difference to the one before. */
+/** The delta-encoded columns. */
 const GROWING = ["id", "at"];
-/** The arrays by the bytes of a number. */
+/** Typed array constructors, keyed by bytes per value. */
 const ARRAYS: Record<number, new (bytes: ArrayBufferLike) => Column> = { 1: Int8Array, 2: Int16Array, 4: Int32Array, 8: Float64Array };
 
-/** Reads what stands in one element. */
+/** Decodes the contents of one script element. */
 export async function read(base64: string): Promise<{ about: About; columns: Columns }> {
   const { writable, readable } = new DecompressionStream("deflate");
   const writer = writable.getWriter();
-  // What is wrong with the data is told where they are read.
+  // The reader below reports decompression errors.
   Promise.all([writer.write(bytes(base64)), writer.close()]).catch(() => {});
   const parts: Uint8Array[] = [];
   let length = 0;
@@ -169,7 +169,7 @@ function bytes(base64: string): Uint8Array<ArrayBuffer> {
   return all;
 }
 
-/** The document and the columns, from the bytes of the stream. */
+/** Parses the JSON document and the columns from the decompressed bytes. */
 export function unpack(all: Uint8Array): { about: About; columns: Columns } {
   const length = new DataView(all.buffer, all.byteOffset).getUint32(0, true);
   const about: About = JSON.parse(new TextDecoder().decode(all.subarray(4, 4 + length)));
@@ -180,11 +180,11 @@ export function unpack(all: Uint8Array): { about: About; columns: Columns } {
     place = end;
     return [name, GROWING.includes(name) ? summed(column) : column];
   });
-  if (place !== all.length) throw new Error("the data of this page is damaged");
+  if (place !== all.length) throw new Error("the embedded trace data is corrupt");
   return { about, columns: Object.fromEntries(columns) };
 }
 
-/** Each number is added to all before it. */
+/** Returns the prefix sums of a delta-encoded column. */
 function summed(column: Column): Float64Array {
   const all = new Float64Array(column.length);
   let sum = 0;

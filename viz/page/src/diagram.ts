@@ -1,4 +1,4 @@
-// The diagram: lines of time and words, with the lanes between them. Only what is in the window exists.
+// The space-time diagram: rows with a timestamp, the lanes and a description. Only rows in the viewport are rendered.
 
 import { Arrows } from "./arrows.ts";
 import type { Finding } from "./data.ts";
@@ -10,25 +10,25 @@ import { type Rows, eventsOf, rowAt } from "./rows.ts";
 import { NONE, type Run } from "./run.ts";
 import { groupWords, length, many, ms, name, sentence, words } from "./words.ts";
 
-/** Browsers know no taller elements. */
+/** Maximum element height that browsers support, in pixels. */
 const HEIGHT_MAX = 16_000_000;
-/** Lines that are less high have no room for words. */
+/** Minimum row height for showing descriptions. */
 const WORDS_MIN = 15;
-/** Room above the first line. */
+/** Padding above the first row. */
 const ABOVE = 8;
-/** Room for words, in pixels, that has none for long marks. */
+/** Description width, in pixels, below which annotations are abbreviated. */
 const NARROW = 300;
-/** Width of the column of times, and of a lane at most and at least. */
+/** Width of the timestamp column, followed by the minimum and maximum lane width. */
 const TIMES = 84;
 const [LANE_MIN, LANE_MAX] = [20, 76];
 
-/** Why a run ended. */
+/** Labels for the reasons that a run can end. */
 const ENDS: Record<string, string> = {
-  quiescent: "all is quiet", time: "the time is up", events: "the budget of events is used up", memory: "the budget of memory is used up",
-  panic: "the protocol has panicked",
+  quiescent: "the system is idle", time: "time limit reached", events: "event limit reached", memory: "memory limit reached",
+  panic: "the protocol panicked",
 };
 
-/** What a diagram shows. */
+/** The contents of a diagram. */
 export interface Shown {
   run: Run;
   rows: Rows;
@@ -36,23 +36,23 @@ export interface Shown {
   lit: Lit | null;
   selected: number;
   line: number;
-  /** The finding whose story is told. */
+  /** The assertion whose violation is explained. */
   told: Finding | undefined;
-  /** The event where this run and the other on the page part. */
+  /** The event at which this run diverges from the other run. */
   parting: number;
 }
 
-/** What a reader does to it. */
+/** Callbacks for user actions in the diagram. */
 export interface Acts {
   select(event: number): void;
   unfold(row: number): void;
   hide(node: number): void;
   moved(): void;
-  /** The reader has scrolled it. */
+  /** Called when the user scrolls the diagram. */
   scrolled(): void;
 }
 
-/** The diagram, in the elements that the page has for it. */
+/** A diagram bound to its DOM elements. */
 export class Diagram {
   private readonly scroll: HTMLElement;
   private readonly spacer: HTMLElement;
@@ -61,12 +61,12 @@ export class Diagram {
   private readonly canvas: HTMLCanvasElement;
   private readonly arrows = new Map<Run, Arrows>();
   private shown: Shown | null = null;
-  /** Room below the last line, in pixels. */
+  /** Padding below the last row, in pixels. */
   private below = 40;
   inks = inks();
   private waits = false;
 
-  /** `name` begins the ids of its lines: there may be several diagrams. */
+  /** `name` prefixes the row IDs, which keeps them unique across diagrams. */
   constructor(place: HTMLElement, private readonly name: string, private readonly acts: Acts) {
     [this.scroll, this.spacer, this.lines, this.names] = [".scroll", ".spacer", ".lines", ".names"].map((part) => within(place, part));
     this.canvas = within<HTMLCanvasElement>(place, "canvas");
@@ -86,13 +86,13 @@ export class Diagram {
     });
   }
 
-  /** Colours are read anew. */
+  /** Reloads the colors from the style sheet. */
   recolour(): void {
     this.inks = inks();
     this.soon();
   }
 
-  /** Shows something else; what was at `anchor`, an event, stays where it is on the screen. */
+  /** Replaces the contents, keeping the event `anchor` at its screen position. */
   show(shown: Shown, anchor = NONE): void {
     const before = anchor === NONE || this.shown?.run !== shown.run ? null : this.top(anchor) - this.offset();
     this.shown = shown;
@@ -102,7 +102,7 @@ export class Diagram {
     this.render();
   }
 
-  /** Brings an event into the window, with some room around it. */
+  /** Scrolls an event into the viewport, with a margin. */
   reveal(event: number, middle = false): void {
     if (!this.shown || event === NONE) return;
     const [y, window] = [this.top(event), this.scroll.clientHeight];
@@ -113,7 +113,7 @@ export class Diagram {
     this.render();
   }
 
-  /** Shows what is lit from its beginning if there is room for all of it, else the middle of it. */
+  /** Scrolls to the first highlighted event if all of them fit in the viewport, and to `middle` otherwise. */
   open(middle: number): void {
     const { lit } = this.shown as Shown;
     const [first, last] = lit ? [lit.findIndex(Boolean), lit.findLastIndex(Boolean)] : [NONE, NONE];
@@ -123,13 +123,13 @@ export class Diagram {
       this.jump(this.top(first) - room);
       this.render();
     } else if (middle !== NONE) {
-      // What came before says more than what came after. No line is cut at the top.
+      // Show more events before the target than after it, and avoid clipping the top row.
       const { rows, line } = this.shown as Shown;
       this.jump(rows.top[rowAt(rows, (this.top(middle) - 0.7 * this.scroll.clientHeight) / line)] * line);
       const offset = this.offset();
       const cut = rowAt(rows, (offset + 1) / line);
       if (rows.top[cut] * line < offset - 1) {
-        // It ends here: room below the end brings the next line to the top.
+        // At the end of the diagram, add bottom padding so that the next row can scroll to the top.
         const next = rows.top[cut + 1] * line;
         this.below += next - offset;
         this.room();
@@ -139,14 +139,14 @@ export class Diagram {
     }
   }
 
-  /** The virtual time in the middle of the window. */
+  /** Returns the virtual time at the center of the viewport. */
   time(): number {
     const { run, rows, line } = this.shown as Shown;
     const row = rowAt(rows, (this.offset() + this.scroll.clientHeight / 2) / line);
     return run.at[rows.first[row]] ?? 0;
   }
 
-  /** Brings this time into the middle. */
+  /** Centers the viewport on a virtual time. */
   follow(time: number): void {
     if (!this.shown) return;
     const { run, rows, line } = this.shown;
@@ -159,19 +159,19 @@ export class Diagram {
     this.jump((rows.top[low] ?? 0) * line - this.scroll.clientHeight / 2);
   }
 
-  /** The events of the lines in the window. */
+  /** Returns the first and last row in the viewport. */
   window(): [number, number] {
     const { rows, line } = this.shown as Shown;
     const offset = this.offset() / line;
     return [rowAt(rows, offset), rowAt(rows, offset + this.scroll.clientHeight / line)];
   }
 
-  /** Scrolls so that this height, in pixels of the diagram, is at the top. */
+  /** Scrolls to a vertical offset, in diagram pixels. */
   jump(top: number): void {
     this.scroll.scrollTop = (top + ABOVE) / this.scale();
   }
 
-  /** How high all lines are, in pixels. */
+  /** Returns the total height of the diagram, in pixels. */
   height(): number {
     const { rows, line } = this.shown as Shown;
     return rows.top[rows.event.length] * line + ABOVE + this.below;
@@ -181,12 +181,12 @@ export class Diagram {
     this.spacer.style.height = `${Math.min(this.height(), HEIGHT_MAX)}px`;
   }
 
-  /** What is above the window, in pixels. */
+  /** Returns the vertical offset of the viewport, in diagram pixels. */
   offset(): number {
     return this.scroll.scrollTop * this.scale() - ABOVE;
   }
 
-  /** Pixels of the diagram for each that is scrolled. */
+  /** Returns the number of diagram pixels per scrolled pixel. */
   private scale(): number {
     const height = this.height();
     const window = this.scroll.clientHeight;
@@ -208,7 +208,7 @@ export class Diagram {
     });
   }
 
-  /** How wide a lane is. */
+  /** Returns the lane width, in pixels. */
   private lane(): number {
     const { lanes, line } = this.shown as Shown;
     const room = this.scroll.clientWidth - TIMES - (line < WORDS_MIN ? 24 : Math.max(220, this.scroll.clientWidth * 0.45));
@@ -245,12 +245,12 @@ export class Diagram {
     this.acts.moved();
   }
 
-  /** The names of the lanes. */
+  /** Renders the lane headers. */
   private heads(): void {
     const { run, lanes, told } = this.shown as Shown;
     const lane = this.lane();
     const wronged = told?.violation?.nodes ?? [];
-    // Names that are wider than their lanes stand on two lines.
+    // Stagger the names over two lines if they are wider than their lanes.
     const tight = 9 * name(Math.max(...lanes.node)).length > lane;
     const width = tight ? 2 * lane : lane;
     this.names.classList.toggle("tight", tight);
@@ -269,7 +269,7 @@ export class Diagram {
     this.names.replaceChildren(...lanes.node.map(head));
   }
 
-  /** Times and words beside the lanes. */
+  /** Renders the timestamps and descriptions beside the lanes. */
   private words(scene: Scene, first: number, last: number, width: number): void {
     const { run, rows, lit, selected, line, offset } = scene;
     const { told, parting } = this.shown as Shown;
@@ -286,7 +286,7 @@ export class Diagram {
       }
       if (event === NONE) {
         const folded = `${many(rows.folded[row])} more events`;
-        const more = el("div", { class: "folded", role: "option", title: "Show them", on: { click: () => this.acts.unfold(row) }, ...place }, folded);
+        const more = el("div", { class: "folded", role: "option", title: "Expand these events", on: { click: () => this.acts.unfold(row) }, ...place }, folded);
         all.push(placed(more, top, width, line));
         continue;
       }
@@ -301,7 +301,7 @@ export class Diagram {
       if (more) text.append(" ", el("small", {}, more));
       const beside = el("span", { class: "words" }, text);
       if (events.some((one) => run.id[one] === told?.violation?.since_event)) beside.append(el("mark", {}, turn(told as Finding, isNarrow)));
-      if (events.includes(parting)) beside.append(el("mark", { class: "parting" }, isNarrow ? "they part" : "the runs part here"));
+      if (events.includes(parting)) beside.append(el("mark", { class: "parting" }, isNarrow ? "diverges" : "the runs diverge here"));
       beside.style.left = `${width}px`;
       const classes = ["line", run.kindOf(event), dim && "dim", chosen && "selected"].filter(Boolean).join(" ");
       const option = el("div", {
@@ -315,7 +315,7 @@ export class Diagram {
       const missing = run.about.left_out;
       const end = missing > 0 ? `${many(missing)} more events were not recorded` : ENDS[ended] ?? ended;
       const text = `${ms(Number(metrics.virtual_time_ns ?? run.at[run.count - 1]))} ms: ${end}`;
-      const still = told?.violation && told.kind === "eventually" ? [" ", el("mark", {}, isNarrow ? "✘ not kept" : `✘ ${told.name} was not kept`)] : [];
+      const still = told?.violation && told.kind === "eventually" ? [" ", el("mark", {}, isNarrow ? "✘ violated" : `✘ ${told.name} was violated`)] : [];
       all.push(placed(el("div", { class: "idle" }, text, ...still), rows.top[rows.event.length] * line - offset, width, line));
     }
     this.lines.replaceChildren(...all);
@@ -323,7 +323,7 @@ export class Diagram {
     else this.scroll.setAttribute("aria-activedescendant", `${this.name}event-${run.id[rows.event[rows.line[selected]] ?? selected]}`);
   }
 
-  /** Times at some distance, where words have no room. */
+  /** Returns sparse timestamps for zoom levels that are too small for descriptions. */
   private times({ run, rows, line, offset }: Scene, first: number, last: number): HTMLElement[] {
     const all: HTMLElement[] = [];
     for (let row = first, next = -Infinity; row <= last && row < rows.event.length; row++) {
@@ -335,7 +335,7 @@ export class Diagram {
     return all;
   }
 
-  /** The event at a place of the canvas. */
+  /** Returns the event nearest to a canvas position. */
   private near(x: number, y: number): number {
     if (!this.shown) return NONE;
     const scene = this.scene();
@@ -354,10 +354,10 @@ export class Diagram {
   }
 }
 
-/** What turned at the event that a violation names. */
+/** Returns the annotation for the event at which a violation begins. */
 function turn(finding: Finding, isShort: boolean): string {
-  if (isShort) return finding.kind === "eventually" ? "owed" : "✘ breaks";
-  return finding.kind === "eventually" ? `${finding.name} is owed from here` : `✘ ${finding.name} breaks here`;
+  if (isShort) return finding.kind === "eventually" ? "pending" : "✘ violated";
+  return finding.kind === "eventually" ? `${finding.name} is pending from here` : `✘ ${finding.name} is violated here`;
 }
 
 function placed(element: HTMLElement, top: number, left: number, height: number): HTMLElement {
@@ -367,7 +367,7 @@ function placed(element: HTMLElement, top: number, left: number, height: number)
   return element;
 }
 
-/** The colours of the style sheet, light or dark. */
+/** Reads the colors of the current light or dark theme from the style sheet. */
 function inks(): Inks {
   const style = getComputedStyle(document.documentElement);
   const of = (name: string) => style.getPropertyValue(`--${name}`).trim();

@@ -1,9 +1,9 @@
-// Elements in one line. Text goes in as text and never as markup: payloads may be hostile.
+// DOM helpers. Strings are always inserted as text, never as markup, because payloads are untrusted.
 
 type Child = Node | string;
 type Options = { class?: string; title?: string; on?: Record<string, (event: Event) => void>; [attribute: string]: unknown };
 
-/** An element with its attributes and children. */
+/** Creates an element with the given attributes and children. */
 export function el<K extends keyof HTMLElementTagNameMap>(tag: K, options: Options = {}, ...children: Child[]): HTMLElementTagNameMap[K] {
   const element = document.createElement(tag);
   for (const [name, value] of Object.entries(options)) {
@@ -15,14 +15,14 @@ export function el<K extends keyof HTMLElementTagNameMap>(tag: K, options: Optio
   return element;
 }
 
-/** The first element in another one that a selector names. */
+/** Returns the first descendant that matches a selector. Throws if there is none. */
 export function within<T extends HTMLElement>(place: HTMLElement, selector: string): T {
   const found = place.querySelector<T>(selector);
   if (!found) throw new Error(`the page has no ${selector}`);
   return found;
 }
 
-/** The element of the page with this id. */
+/** Returns the element with this ID. Throws if there is none. */
 export function the<T extends HTMLElement>(id: string): T {
   const found = document.getElementById(id);
   if (!found) throw new Error(`the page has no ${id}`);

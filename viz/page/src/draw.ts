@@ -1,4 +1,4 @@
-// The lanes on their canvas: what stands between the times and the words of a diagram.
+// Draws the lanes on the canvas between a diagram's timestamps and descriptions.
 
 import { type Arrows, isArrow } from "./arrows.ts";
 import type { Lanes } from "./lanes.ts";
@@ -7,38 +7,38 @@ import { type Rows, eventsOf } from "./rows.ts";
 import { NONE, type Run } from "./run.ts";
 import { boxes, wall } from "./splits.ts";
 
-/** More arrows than this at once are a grey surface. */
+/** Maximum number of arrows per frame. More would be indistinguishable. */
 const ARROWS_MAX = 3000;
-/** What happens to a message on its way stands between the lanes. */
+/** Drop reasons that occur in transit. These drops are drawn between the lanes. */
 const ON_THE_WAY = ["lost", "corrupted", "overflow", "cut", "refused", "no channel"];
 
-/** Colours by the names that they have in the style sheet. */
+/** Colors, keyed by their names in the style sheet. */
 export type Inks = Record<"paper" | "text" | "muted" | "faint" | "grid" | "accent" | "bad" | "good" | "unsure" | "shade" | "known" | "wrong", string>
-  /** Those of the groups of a partition. */
+  /** Colors of partition groups. */
   & { sides: string[] };
 
-/** All that a picture is a function of. */
+/** All inputs for drawing a frame. */
 export interface Scene {
   run: Run;
   rows: Rows;
   lanes: Lanes;
   arrows: Arrows;
-  /** What is lit, if anything is. */
+  /** The highlighted events, if any. */
   lit: Lit | null;
   selected: number;
-  /** The expectation whose story is told. */
+  /** The assertion whose violation is explained. */
   sentence: string;
-  /** Height of a plain line, and what is above the window, in pixels. */
+  /** Base row height, followed by the viewport's offset and height, in pixels. */
   line: number;
   offset: number;
   height: number;
-  /** Where the first lane is, and how far it is to the next, in pixels. */
+  /** Position of the first lane, followed by the lane width, in pixels. */
   left: number;
   lane: number;
   inks: Inks;
 }
 
-/** Where an event stands, in pixels. */
+/** Returns the position of an event, in pixels. */
 export function at(scene: Scene, event: number): { x: number; y: number } {
   const { run, rows, line, offset } = scene;
   const row = Math.min(rows.line[event], rows.event.length - 1);
@@ -54,13 +54,13 @@ export function at(scene: Scene, event: number): { x: number; y: number } {
   };
 }
 
-/** The middle of the lane of a node. */
+/** Returns the x coordinate of the center of a node's lane. */
 function laneX(scene: Scene, node: number): number {
   const lane = node === NONE ? 0 : scene.lanes.of[node];
   return scene.left + (lane + 0.5) * scene.lane;
 }
 
-/** Draws the lines from `first` to `last`. */
+/** Draws the rows from `first` to `last`. */
 export function draw(ink: CanvasRenderingContext2D, scene: Scene, first: number, last: number): void {
   const { run, rows, lanes, inks } = scene;
   if (rows.event.length === 0) return;
@@ -78,7 +78,7 @@ export function draw(ink: CanvasRenderingContext2D, scene: Scene, first: number,
   downs(ink, scene, from, to);
   const ends = scene.arrows.across(from, to, ARROWS_MAX);
   const isLit = (event: number) => scene.lit === null || scene.lit[event] !== 0;
-  // What is lit lies above the rest.
+  // Draw highlighted items last, so that they are on top.
   for (const lit of scene.lit === null ? [true] : [false, true]) {
     for (const end of ends) {
       if ((isLit(end) && isLit(run.cause[end])) === lit) arrow(ink, scene, end, lit);
@@ -94,17 +94,17 @@ export function draw(ink: CanvasRenderingContext2D, scene: Scene, first: number,
   }
 }
 
-/** Is an event of this line lit, or nothing at all? */
+/** Returns true if the row contains a highlighted event or there is no highlight. */
 export function isRowLit(lit: Lit | null, rows: Rows, row: number): boolean {
   return lit === null || lit[rows.event[row]] !== 0 || eventsOf(rows, row).some((event) => lit[event] !== 0);
 }
 
-/** Where the run ends. */
+/** Returns the y coordinate of the end of the run. */
 function bottom({ rows, line, offset }: Scene): number {
   return Math.round((rows.top[rows.event.length] + 0.5) * line - offset) + 0.5;
 }
 
-/** Beside the times: since when the promise of the story was owed or broken. */
+/** Draws bars beside the timestamps for the intervals in which the explained property was pending or violated. */
 function trouble(ink: CanvasRenderingContext2D, scene: Scene, from: number, to: number): void {
   for (const span of scene.run.standing.trouble(scene.sentence)) {
     if (span.from > to || span.to < from) continue;
@@ -122,7 +122,7 @@ function line(ink: CanvasRenderingContext2D, x: number, y: number, toX: number, 
   ink.stroke();
 }
 
-/** Faults that last are shaded: on a lane, or on all. */
+/** Shades the duration of each fault, on one lane or on all lanes. */
 function shades(ink: CanvasRenderingContext2D, scene: Scene, from: number, to: number): void {
   const { run, lanes } = scene;
   for (const span of run.spans) {
@@ -141,7 +141,7 @@ function shades(ink: CanvasRenderingContext2D, scene: Scene, from: number, to: n
   }
 }
 
-/** Who is down has no line. */
+/** Draws a node's lane as a dotted line while the node is down. */
 function downs(ink: CanvasRenderingContext2D, scene: Scene, from: number, to: number): void {
   const { run, lanes, inks } = scene;
   for (const span of run.spans) {
@@ -160,7 +160,7 @@ function downs(ink: CanvasRenderingContext2D, scene: Scene, from: number, to: nu
   }
 }
 
-/** A message from where it was sent to what became of it. */
+/** Draws a message from its send event to its outcome. */
 function arrow(ink: CanvasRenderingContext2D, scene: Scene, end: number, lit: boolean): void {
   const { run, rows, inks } = scene;
   const start = run.cause[end];
@@ -172,7 +172,7 @@ function arrow(ink: CanvasRenderingContext2D, scene: Scene, end: number, lit: bo
   ink.lineWidth = lit && scene.lit !== null ? 1.75 : 1;
   if (!arrives) ink.setLineDash([4, 3]);
   if (Math.abs(a.x - b.x) < 1) {
-    // To itself, or between nodes that share a lane.
+    // The sender and receiver are the same node or share a lane.
     const bow = Math.min(14, scene.lane / 3);
     ink.beginPath();
     ink.moveTo(a.x, a.y);
@@ -185,7 +185,7 @@ function arrow(ink: CanvasRenderingContext2D, scene: Scene, end: number, lit: bo
   if (arrives && scene.line > 6 && Math.abs(a.x - b.x) >= 1) head(ink, a, b);
 }
 
-/** The head of an arrow, just before the sign at its end. */
+/** Draws an arrowhead just before the marker of the receive event. */
 function head(ink: CanvasRenderingContext2D, a: { x: number; y: number }, b: { x: number; y: number }): void {
   const angle = Math.atan2(b.y - a.y, b.x - a.x);
   const tip = { x: b.x - 3 * Math.cos(angle), y: b.y - 3 * Math.sin(angle) };
@@ -198,7 +198,7 @@ function head(ink: CanvasRenderingContext2D, a: { x: number; y: number }, b: { x
   ink.fill();
 }
 
-/** Along a lane, from a cause that is lit to its effect. */
+/** Connects highlighted causes and effects within a lane. */
 function steps(ink: CanvasRenderingContext2D, scene: Scene, first: number, last: number): void {
   const { run, rows, lit } = scene;
   ink.strokeStyle = scene.inks.accent;
@@ -215,7 +215,7 @@ function steps(ink: CanvasRenderingContext2D, scene: Scene, first: number, last:
   }
 }
 
-/** The sign of an event: its form says what it is, without a colour too. */
+/** Draws an event's marker. The shape identifies the event type without relying on color. */
 function sign(ink: CanvasRenderingContext2D, scene: Scene, event: number, lit: boolean): void {
   const { run, inks } = scene;
   const { x, y } = at(scene, event);
@@ -237,7 +237,7 @@ function sign(ink: CanvasRenderingContext2D, scene: Scene, event: number, lit: b
     line(ink, x - radius, y + radius, x + radius, y - radius);
   };
   if (run.node[event] === NONE) {
-    // The boxes of a partition say it already.
+    // The partition's boxes already show this event.
     if (run.splitOf(run.fault[event])) return;
     ink.strokeStyle = colour(inks.unsure);
     ink.lineWidth = 1.5;
@@ -269,7 +269,7 @@ function sign(ink: CanvasRenderingContext2D, scene: Scene, event: number, lit: b
   }
 }
 
-/** Events that are folded: the lanes are broken off. */
+/** Draws a break in the lanes for a row of collapsed events. */
 function fold(ink: CanvasRenderingContext2D, scene: Scene, row: number): void {
   const { rows, lanes, inks } = scene;
   const y = (rows.top[row] + 0.5) * scene.line - scene.offset;

@@ -1,21 +1,21 @@
-// Which nodes have a lane of their own. The others share one: no arrow is lost, wherever it comes from.
+// Assigns nodes to lanes. Hidden nodes share one lane, so every arrow has both endpoints.
 
 import { NONE, type Run } from "./run.ts";
 
-/** So many lanes can still be told apart. */
+/** Maximum number of nodes for which all lanes are shown by default. */
 const LANES_MAX = 24;
 
 /** The lanes from left to right. */
 export interface Lanes {
-  /** The node of each lane; `NONE` for the one that all others share, which is the last. */
+  /** The node of each lane, or `NONE` for the shared lane, which comes last. */
   node: number[];
   /** The lane of each node. */
   of: Int32Array;
-  /** How many share the last one. */
+  /** Number of nodes in the shared lane. */
   others: number;
 }
 
-/** Lanes for these nodes. */
+/** Creates one lane per given node, plus a shared lane for any other nodes. */
 export function lanes(run: Run, nodes: number[]): Lanes {
   const others = run.nodes - nodes.length;
   const of = new Int32Array(run.nodes).fill(nodes.length);
@@ -23,7 +23,10 @@ export function lanes(run: Run, nodes: number[]): Lanes {
   return { node: others > 0 ? [...nodes, NONE] : nodes, of, others };
 }
 
-/** The nodes to begin with: all, or those that matter, the most first, and then who does something first. Crashes are not done. */
+/**
+ * Returns the initially visible nodes. Small runs show all nodes. Larger runs take nodes from `matter` in order, then the earliest active
+ * nodes. Crashing or being absent does not count as activity.
+ */
 export function chosen(run: Run, matter: Iterable<number>): number[] {
   if (run.nodes <= LANES_MAX) return Array.from({ length: run.nodes }, (_, node) => node);
   const some = new Set<number>();
@@ -35,7 +38,7 @@ export function chosen(run: Run, matter: Iterable<number>): number[] {
   return [...some].sort((a, b) => a - b);
 }
 
-/** `0, 2, 5-8` as nodes; what means none is left out. */
+/** Parses a node list such as `0, 2, 5-8`, ignoring invalid entries. */
 export function parseNodes(text: string, count: number): number[] {
   const all = new Set<number>();
   for (const part of text.split(/[\s,]+/)) {
@@ -47,7 +50,7 @@ export function parseNodes(text: string, count: number): number[] {
   return [...all].sort((a, b) => a - b);
 }
 
-/** The reverse. */
+/** Formats a node list. The inverse of `parseNodes`. */
 export function printNodes(nodes: number[]): string {
   const parts: string[] = [];
   for (let i = 0; i < nodes.length; i++) {

@@ -1,15 +1,15 @@
-// What is lit: the story of a failure, or what has to do with an event.
+// Computes highlights: the events that explain a violation, or the events related to the selected event.
 
 import type { Finding } from "./data.ts";
 import { NONE, type Run } from "./run.ts";
 
-/** What is lit around an event: what it has directly to do with, its causes, all that can have influenced it, or the reverse. */
+/** Highlight mode: direct cause and effects, causal chain, causal past, or causal future. */
 export type Light = "direct" | "why" | "past" | "future";
 
-/** For each event: 0 not lit, 1 lit, 2 in the middle of it. */
+/** Highlight level per event: 0 for none, 1 for highlighted, 2 for primary. */
 export type Lit = Uint8Array;
 
-/** The finding to begin with: what was broken against the will of the scenario, else what was broken at all. */
+/** Returns the index of the assertion to show first, preferring unexpected violations to expected ones. */
 export function worst(run: Run): number {
   const all = run.result.properties;
   const broken = all.findIndex((finding) => !finding.fine && finding.violation);
@@ -18,12 +18,12 @@ export function worst(run: Run): number {
   return bad !== -1 ? bad : all.findIndex((finding) => finding.violation);
 }
 
-/** The event from which on a finding is broken or owed. */
+/** Returns the event at which an assertion became violated or pending. */
 export function since(run: Run, finding: Finding | undefined): number {
   return finding?.violation ? run.place(finding.violation.since_event) : NONE;
 }
 
-/** The story of a violation: the reasons that were given, and the causes of each. */
+/** Highlights the events in a violation's explanation and their causal chains. */
 export function story(run: Run, finding: Finding): Lit | null {
   const { violation } = finding;
   if (!violation) return null;
@@ -38,7 +38,10 @@ export function story(run: Run, finding: Finding): Lit | null {
   return lit;
 }
 
-/** What is never to be true is often about several nodes, as two that are inside at once: what each of them had delivered last. */
+/**
+ * Returns the last delivery of each node involved in a safety violation. Such violations often involve several nodes, such as two nodes in
+ * a critical section.
+ */
 function lastWords(run: Run, finding: Finding): number[] {
   const broken = since(run, finding);
   const nodes = new Set(finding.kind === "always" ? finding.violation?.nodes : []);
@@ -49,7 +52,7 @@ function lastWords(run: Run, finding: Finding): number[] {
   return found;
 }
 
-/** What has to do with an event. */
+/** Highlights the events related to `event` in the given mode. */
 export function around(run: Run, event: number, light: Light): Lit {
   if (light === "past" || light === "future") {
     const lit = light === "past" ? run.past(event) : run.future(event);

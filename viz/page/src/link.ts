@@ -1,7 +1,7 @@
-// A view as the end of an address, in words: `#event=9&light=why&of=0889-52f4-bab7-a41a`. A link may be older than the run: what it
-// names and the run has not is left out, and the reader is told.
+// Encodes a view as a URL fragment, such as `#event=9&light=why&of=0889-52f4-bab7-a41a`. A link may predate the run. The viewer ignores
+// references that do not exist in the run and warns the user.
 
-/** What a link says of a view. */
+/** The view parameters in a link. */
 export interface Link {
   run: number;
   event: number;
@@ -15,20 +15,20 @@ export interface Link {
   of: string;
 }
 
-/** What each word holds. */
+/** The type of each parameter. */
 const TYPES: Record<keyof Link, "number" | "boolean" | "string"> = {
   run: "number", event: "number", light: "string", finding: "number", only: "boolean", axis: "string", text: "string",
   nodes: "string", hidden: "string", of: "string",
 };
 
-/** A link that says this; what is undefined is left out. */
+/** Serializes a link, omitting undefined parameters. */
 export function print(link: Partial<Link>): string {
   const words = new URLSearchParams();
   for (const [name, value] of Object.entries(link)) if (value !== undefined) words.set(name, String(value));
   return `#${words}`;
 }
 
-/** What a link says; what it does not say, or says in no sensible way, is missing. */
+/** Parses a URL fragment, omitting unknown and invalid parameters. */
 export function parse(hash: string): Partial<Link> {
   const link: Record<string, unknown> = {};
   for (const [name, value] of new URLSearchParams(hash.replace(/^#/, ""))) {

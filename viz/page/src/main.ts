@@ -1,4 +1,4 @@
-// Reads the runs that are in the page, and shows them.
+// Entry point: decodes the embedded runs and displays them.
 
 import { read } from "./data.ts";
 import { the } from "./dom.ts";
@@ -12,11 +12,11 @@ async function open(): Promise<void> {
   document.title = `${runs[0].result.scenario} – Stormglass`;
   new Page(runs);
   document.body.dataset.took = String(performance.now() - start);
-  // Behind the first picture comes what follows it.
+  // Signal readiness after the first frame and the work deferred until then.
   requestAnimationFrame(() => setTimeout(() => (document.body.dataset.ready = "")));
 }
 
 open().catch((error: unknown) => {
-  the("note").textContent = `This page cannot be shown: ${error instanceof Error ? error.message : error}`;
+  the("note").textContent = `Failed to load the trace: ${error instanceof Error ? error.message : error}`;
   the("note").hidden = false;
 });

@@ -1,26 +1,26 @@
-// The state of a node for people. Rust prints it as a deep tree with a line for every bracket; here it becomes a short outline,
-// without what only says how layers and values are wrapped.
+// Formats a node's state for display. Rust's `Debug` output is a deep tree with one line per bracket. This module condenses it into an
+// outline without layer and value wrappers.
 
-/** A line of the tree with what is inside its brackets. */
+/** A line of the tree and the contents of its brackets. */
 interface Branch {
-  /** `seen: Seen(` without the bracket, or all of a line that has none. */
+  /** The text before the opening bracket, such as `seen: Seen`, or the entire line if it has no bracket. */
   head: string;
-  /** The bracket that it opens, if it does. */
+  /** The opening bracket, or an empty string. */
   open: string;
   inner: Branch[];
 }
 
 const CLOSE: Record<string, string> = { "{": "}", "(": ")", "[": "]", "": "" };
-/** They put layers together, and have no state of their own. */
+/** Types that compose layers and have no state of their own. */
 const COMBINED = ["Stack", "Byzantine", "Pair", "Built", "Assumed", "Routed", "Carrying", "Beside"];
-/** Fields of those, whose names say nothing. */
+/** Fields of those types whose names are omitted. */
 const PLACES = ["upper", "lower", "honest", "link", "frame"];
-/** They wrap a value that speaks for itself. */
+/** Wrapper types that are replaced by their inner value. */
 const WRAPPED = ["Some", "Left", "Right", "Text", "Body", "Records", "Seen", "One", "Estimate"];
-/** So long a branch still fits on a line. */
+/** Maximum length of a branch that is printed on one line. */
 const LINE = 56;
 
-/** The outline of a state, a line for each thing that there is to know. */
+/** Returns the outline of a state, with one line per item. */
 export function outline(state: string): string {
   const lines = state.split("\n");
   const out: string[] = [];
@@ -35,7 +35,7 @@ export function outline(state: string): string {
   return out.join("\n");
 }
 
-/** The branch that begins at a line, and the line behind it. */
+/** Parses the branch at line `start`. Returns the branch and the index of the next line. */
 function grow(lines: string[], start: number): { branch: Branch; next: number } {
   let line = lines[start].trim().replace(/,$/, "");
   let next = start + 1;
@@ -50,12 +50,12 @@ function grow(lines: string[], start: number): { branch: Branch; next: number } 
     }
     const rest = (lines[next++] ?? "").trim().slice(1).replace(/,$/, "");
     if (!rest) return { branch, next };
-    // It was the key of a map, and its value follows.
+    // The branch was a map key, and its value follows.
     line = simple(branch).map(flat).join(", ") + rest;
   }
 }
 
-/** The branch without wrappers: several, if it only held them together, and none if it says nothing. */
+/** Removes wrappers. Returns several branches for a composite layer, and none for a branch without content. */
 function simple(branch: Branch): Branch[] {
   const [, name, type] = /^(?:disk |(\w+): )?(.*)$/s.exec(branch.head) as unknown as [string, string | undefined, string];
   if (/^PhantomData|^\(\)$/.test(type)) return [];
@@ -67,11 +67,11 @@ function simple(branch: Branch): Branch[] {
   if (type === "LocalTime" || type === "Span" || type === "SimTime") return [{ head: label + time(inner[0].head), open: "", inner: [] }];
   if (WRAPPED.includes(type) && inner.length === 1) return [{ ...inner[0], head: label + inner[0].head }];
   if (inner.length === 0 && branch.inner.length > 0) return [];
-  // With a name, a field needs no type.
+  // Omit the type of a named field.
   return [{ head: label && branch.open === "{" ? label.trimEnd() : label + type, open: branch.open, inner }];
 }
 
-/** An atom; the largest number stands for never. */
+/** Formats a scalar. The maximum integer means "never" and is shown as infinity. */
 function value(text: string): string {
   return text.replace(/^(9223372036854775807|18446744073709551615)$/, "∞");
 }
@@ -80,7 +80,7 @@ function time(nanoseconds: string): string {
   return /^\d+$/.test(nanoseconds) ? `${Number(nanoseconds) / 1e6} ms` : nanoseconds;
 }
 
-/** A branch in one line. */
+/** Formats a branch on one line. */
 function flat({ head, open, inner }: Branch): string {
   const space = head.endsWith(":") ? " " : "";
   return `${head}${space}${open}${inner.map(flat).join(", ")}${CLOSE[open]}`;

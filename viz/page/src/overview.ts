@@ -1,35 +1,36 @@
-// The whole run above the lanes: nodes from top to bottom, time from left to right. Of a single request it shows who knew of it when,
-// with the first above, so that the edge is the curve of its spread; else how much happened where.
+// The overview above the lanes, with nodes on the vertical axis and time on the horizontal axis. For a run with a single request, it shows
+// when each node received and delivered the request. Nodes are sorted by delivery time, so the edge traces the dissemination curve. For
+// other runs, it shows event density.
 
 import type { Inks } from "./draw.ts";
 import { NONE, type Run } from "./run.ts";
 import { many, ms } from "./words.ts";
 import type { Axis } from "./rows.ts";
 
-/** Runs that fit on some screens need no overview. */
+/** Runs that fit on a few screens need no overview. */
 const EVENTS_MIN = 400;
 const NODES_MIN = 25;
 const [HEIGHT_MIN, HEIGHT_MAX, ROW_MAX] = [36, 140, 5];
 
-/** Above so many sides of nodes, partitions are plain stretches. */
+/** Limit on partitions times nodes. Above it, partitions are drawn as plain shaded intervals. */
 const SIDES_MAX = 20_000;
 
-/** Is it worth its room? */
+/** Returns whether the run needs an overview. */
 export function wanted(run: Run): boolean {
   return run.about.courses !== undefined || run.count >= EVENTS_MIN || run.nodes >= NODES_MIN;
 }
 
-/** How high the overview of a run is, in pixels. */
+/** Returns the height of a run's overview, in pixels. */
 export function height(run: Run): number {
   return Math.max(HEIGHT_MIN, Math.min(HEIGHT_MAX, run.nodes * ROW_MAX));
 }
 
-/** Where everything is in an overview of some width. */
+/** Layout and rendering of the overview. */
 export class Overview {
   readonly height: number;
   /** The nodes from top to bottom. */
   readonly order: Int32Array;
-  /** What it shows, in a sentence. */
+  /** A short description of the overview. */
   readonly caption: string;
   private readonly spread: Spread | null;
   private readonly row: Int32Array;
@@ -44,29 +45,29 @@ export class Overview {
     }
     this.row = new Int32Array(run.nodes);
     this.order.forEach((node, row) => (this.row[node] = row));
-    this.caption = this.spread ? told(run, this.spread) : `What happened where: ${many(run.nodes)} nodes from top to bottom`;
+    this.caption = this.spread ? told(run, this.spread) : `Event density over time: ${many(run.nodes)} nodes, one per row`;
   }
 
-  /** How far to the right an event is, from 0 to 1. */
+  /** Returns the horizontal position of an event, from 0 to 1. */
   place(event: number, axis: Axis): number {
     const { run } = this;
     if (run.count < 2) return 0;
     return axis === "order" ? event / (run.count - 1) : run.at[event] / (run.at[run.count - 1] || 1);
   }
 
-  /** How far to the right a moment is. */
+  /** Returns the horizontal position of a virtual time, from 0 to 1. */
   placeOf(time: number, axis: Axis): number {
     return axis === "order" ? this.place(this.eventAt(time), axis) : Math.min(1, time / (this.run.at[this.run.count - 1] || 1));
   }
 
-  /** The event there. */
+  /** Returns the event at a horizontal position. */
   event(place: number, axis: Axis): number {
     const { run } = this;
     const near = Math.max(0, Math.min(1, place));
     return axis === "order" ? Math.round(near * (run.count - 1)) : this.eventAt(near * run.at[run.count - 1]);
   }
 
-  /** The first event at a moment or after it. */
+  /** Returns the first event at or after `time`. */
   private eventAt(time: number): number {
     let [low, high] = [0, this.run.count - 1];
     while (low < high) {
@@ -77,7 +78,7 @@ export class Overview {
     return low;
   }
 
-  /** The node at this height, from 0 to 1. */
+  /** Returns the node at a vertical position from 0 to 1. */
   node(place: number): number {
     return this.order[Math.max(0, Math.min(this.order.length - 1, Math.floor(place * this.order.length)))];
   }
@@ -108,7 +109,7 @@ export class Overview {
       const { heard, delivered } = this.spread;
       let drawn = -1;
       for (const node of this.order) {
-        // Of nodes that share a line of the screen, one is enough.
+        // Draw only one node per pixel row.
         const line = Math.floor(this.row[node] * tall);
         if (tall < 1 && line === drawn) continue;
         drawn = line;
@@ -125,7 +126,7 @@ export class Overview {
     ink.globalAlpha = 1;
   }
 
-  /** How much happened where: the more, the darker. */
+  /** Draws the event density. Darker cells contain more events. */
   private busy(ink: CanvasRenderingContext2D, width: number, axis: Axis, colour: string): void {
     const { run } = this;
     const columns = Math.ceil(width / 2);
@@ -150,13 +151,13 @@ export class Overview {
   }
 }
 
-/** When each node first heard of something and first delivered something; the number of events if never. */
+/** Each node's first receive event and first deliver event, or the event count if it has none. */
 interface Spread {
   heard: Int32Array;
   delivered: Int32Array;
 }
 
-/** The spread of the only request of a run. */
+/** Returns the dissemination of the run's only request, or null unless there is exactly one request and a delivery. */
 function spread(run: Run): Spread | null {
   const count = (kind: string) => run.counts[run.about.kinds.indexOf(kind)];
   if (count("request") !== 1 || count("deliver") === 0) return null;
@@ -177,6 +178,6 @@ function told(run: Run, { delivered }: Spread): string {
   const half = knew[Math.floor(run.nodes / 2)];
   const when = half === undefined ? "" : `, half of them by ${ms(run.at[half])} ms`;
   const never = run.nodes - knew.length;
-  const rest = never === 0 ? "" : ` ${many(never)} never did.`;
-  return `Who knew when: ${many(knew.length)} of ${many(run.nodes)} nodes delivered${when}. The first are above.${rest}`;
+  const rest = never === 0 ? "" : ` ${many(never)} never delivered.`;
+  return `Dissemination: ${many(knew.length)} of ${many(run.nodes)} nodes delivered${when}. Nodes are sorted by delivery time, earliest at the top.${rest}`;
 }

@@ -1,4 +1,4 @@
-// The page: what the reader does changes the view, and everything on the screen follows from that.
+// The viewer's controller. User actions update the view state, and everything on screen is derived from that state.
 
 import { Diagram, type Shown } from "./diagram.ts";
 import { el, the, within } from "./dom.ts";
@@ -13,24 +13,24 @@ import * as tools from "./tools.ts";
 import { type View, ZOOM, begin, fromLink, toLink } from "./view.ts";
 import { many, sentence } from "./words.ts";
 
-/** So many events come out of a fold at once. */
+/** Maximum number of collapsed events that one click expands. */
 const UNFOLD = 200;
-/** So much room, in pixels, two diagrams need beside each other. */
+/** Minimum width for two side-by-side diagrams, in pixels. */
 const BESIDE_MIN = 860;
 
-/** What is seen of a run, and how many of its events that are. */
+/** The visible part of a run and its event count. */
 type Sight = Shown & { seen: number; view: View };
 
-/** A page with one run, or several. Of two, both are seen where there is room; what the reader asks is asked of one of them. */
+/** A viewer for one or more runs. Two runs appear side by side if they fit; user actions apply to the active run. */
 export class Page {
-  /** One, or one for each of two runs. */
+  /** One diagram, or two when comparing two runs. */
   private readonly diagrams: Diagram[];
   private isBeside = false;
   private readonly survey: Survey;
-  /** The views with which the runs open, and those that the reader has made of them. */
+  /** The initial view of each run. `views` holds the current ones. */
   private readonly plain: View[];
   private readonly views: View[];
-  /** Events of each run that were taken out of their fold. */
+  /** Per-run flags for the events that the user has expanded. */
   private readonly open: Uint8Array[];
   private readonly sights: Sight[] = [];
   private view: View;
@@ -40,7 +40,7 @@ export class Page {
     this.views = [...this.plain];
     this.open = runs.map((run) => new Uint8Array(run.count));
     this.view = this.views[0];
-    // Where they part is never folded.
+    // Never collapse the divergence point.
     runs.forEach((run, place) => this.parting(run) !== NONE && (this.open[place][this.parting(run)] = 1));
     const places = [the("diagrams").children[0] as HTMLElement];
     if (runs.length === 2) {
@@ -73,7 +73,7 @@ export class Page {
     return this.diagrams[this.isBeside ? this.view.run : 0];
   }
 
-  /** What the reader does in a diagram concerns the run that is seen there. */
+  /** Returns a diagram's callbacks, which apply to the run in that diagram. */
   private actsOf(place: number) {
     const turn = () => {
       if (this.isBeside) this.view = this.views[place];
@@ -96,7 +96,7 @@ export class Page {
     };
   }
 
-  /** Two runs stand beside each other if there is room. */
+  /** Lays out two runs side by side if they fit. */
   private arrange(): void {
     const isBeside = this.runs.length === 2 && the("diagrams").clientWidth >= BESIDE_MIN;
     (the("diagrams").children[1] as HTMLElement | undefined)?.toggleAttribute("hidden", !isBeside);
@@ -107,13 +107,13 @@ export class Page {
     this.openAll();
   }
 
-  /** Two runs open where they part, one at its failure. */
+  /** Scrolls to the divergence point of two runs, or to the failure of a single run. */
   private openAll(): void {
     if (!this.isBeside || this.view.selected !== NONE) this.diagram.open(this.here);
     else this.align();
   }
 
-  /** Brings the event where they part into the middle; where one does nothing more, what happens at that time. */
+  /** Centers each diagram on the divergence point. A run without a diverging event is centered on the same virtual time. */
   private align(): void {
     const partings = this.runs.map((run) => this.parting(run));
     const known = partings.findIndex((event) => event !== NONE);
@@ -123,26 +123,26 @@ export class Page {
     });
   }
 
-  /** The first event that the other run does not have. */
+  /** Returns the first event that is absent from the other run. */
   private parting(run: Run): number {
     return run.about.parts === null ? NONE : run.place(run.about.parts);
   }
 
-  /** The event at which the reader is, or at which the story turns. */
+  /** The selected event, or else the event at which the violation begins. */
   private get here(): number {
     const { run, view } = this;
     return view.selected !== NONE ? view.selected : since(run, run.result.properties[view.finding]);
   }
 
-  /** Opens what a link names, as far as it is there, and says what is not. */
+  /** Restores the view from a link, and warns if the link does not match the run. */
   private follow(link: Partial<Link>): void {
     const place = link.run !== undefined && link.run < this.runs.length ? link.run : this.view.run;
     const run = this.runs[place];
     this.view = fromLink(run, link, this.plain[place]);
     const isLost = link.event !== undefined && this.view.selected === NONE;
     const isOther = link.of !== undefined && link.of !== run.result.fingerprint;
-    const note = isLost ? `The link names event ${link.event}, which this run does not have.`
-      : isOther ? "The link was made for another run of this scenario: the same numbers may be other events here." : "";
+    const note = isLost ? `The link refers to event ${link.event}, which does not exist in this run.`
+      : isOther ? "The link was created for a different run of this scenario. Its event IDs may refer to different events in this run." : "";
     the("note").textContent = note;
     the("note").hidden = note === "";
     this.start();
@@ -153,14 +153,14 @@ export class Page {
     this.openAll();
   }
 
-  /** Changes what the reader sees; `anchor` stays where it is on the screen. */
+  /** Updates the view, keeping the event `anchor` at its screen position. */
   private change(change: Partial<View>, anchor = this.view.selected): void {
     this.view = { ...this.view, ...change };
     if (this.view.nodes.length === 0) this.view.nodes = this.plain[this.view.run].nodes;
     this.update(anchor);
     try {
       history.replaceState(null, "", toLink(this.run, this.view, this.plain[this.view.run]));
-    } catch { /* Some browsers forbid it to files and frames: there the address stays as it is. */ }
+    } catch { /* Some browsers forbid this in local files and frames. The URL then remains unchanged. */ }
   }
 
   private update(anchor = NONE): void {
@@ -175,7 +175,7 @@ export class Page {
     this.diagram.show(this.see(view), anchor);
   }
 
-  /** What a view shows of its run. Whatever changes makes another view. */
+  /** Returns the visible part of a run, cached by view identity. Every change creates a new view object. */
   private see(view: View): Sight {
     const known = this.sights[view.run];
     return known?.view === view ? known : (this.sights[view.run] = this.look(view));
@@ -189,7 +189,7 @@ export class Page {
     const those = lanes(run, view.nodes);
     const { shown, seen } = this.shown(run, view, lit, those);
     const open = this.open[view.run];
-    // The story stays, whatever is lit now.
+    // The violation's events remain expanded regardless of the current highlight.
     const only = view.only && lit ? lit.slice() : null;
     for (let event = 0; only && event < run.count; event++) if (open[event] !== 0 || whole !== null && whole[event] !== 0) only[event] = 1;
     return {
@@ -198,7 +198,7 @@ export class Page {
     };
   }
 
-  /** Events that have not been filtered out. What is lit, and where two runs part, is there in any case, unless a text is looked for. */
+  /** Returns the events that pass the filters. Highlighted events and the divergence point bypass all filters except the search. */
   private shown(run: Run, view: View, lit: Lit | null, lanes: Lanes): { shown: Uint8Array; seen: number } {
     const shown = new Uint8Array(run.count);
     let seen = 0;
@@ -230,7 +230,7 @@ export class Page {
   };
 
   private select(event: number): void {
-    // A second click goes further back.
+    // A second click highlights the causal past.
     const again = event === this.view.selected;
     this.go(event, again ? (this.view.light === "direct" ? "past" : "direct") : this.view.light);
   }
@@ -241,7 +241,7 @@ export class Page {
     this.diagram.reveal(event);
   }
 
-  /** To the event of the line above or below. */
+  /** Selects the event in the previous or next row. */
   private step(by: number): void {
     const { event, line } = this.sight.rows;
     let row = this.here === NONE ? (by > 0 ? -1 : event.length) : line[this.here];
@@ -268,7 +268,7 @@ export class Page {
     this.change({ zoom }, this.view.selected !== NONE ? this.view.selected : this.sight.rows.first[(first + last) >> 1]);
   }
 
-  /** Of several runs on the page: which is seen, and where two part. */
+  /** Renders the run selector and the link to the divergence point. */
   private choice(): void {
     const nav = the("runs");
     nav.hidden = this.runs.length < 2;
@@ -282,19 +282,19 @@ export class Page {
     const { parts } = this.run.about;
     const same = this.runs.every((run) => run.about.parts === null);
     const here = this.runs.findIndex((other) => other.about.parts !== null);
-    const told = this.isBeside && here !== -1 ? el("button", { type: "button", class: "copy", on: { click: () => this.part() } }, "To the first difference")
-      : parts === null ? el("span", { class: "facts" }, same ? "No node sees a difference." : "Here this node does nothing more.")
+    const told = this.isBeside && here !== -1 ? el("button", { type: "button", class: "copy", on: { click: () => this.part() } }, "Go to first difference")
+      : parts === null ? el("span", { class: "facts" }, same ? "No node observes a difference." : "The diverging node has no further events in this run.")
       : el("button", { type: "button", class: "copy", on: { click: () => this.part() } }, `First difference: event ${parts}`);
     nav.replaceChildren(el("span", { class: "choice" }, ...this.runs.map(tab)), told);
   }
 
-  /** To the event where two runs part. */
+  /** Selects the event at which the two runs diverge. */
   private part(): void {
     this.go(this.parting(this.run));
     if (this.isBeside) this.align();
   }
 
-  /** Turns to another run; from the event where they part to that of the other. */
+  /** Switches to another run. If the divergence point is selected, selects the other run's divergence point. */
   private turn(place: number): void {
     const isThere = this.view.selected !== NONE && this.view.selected === this.parting(this.run);
     this.view = this.views[place];

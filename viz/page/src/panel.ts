@@ -1,4 +1,4 @@
-// What is said beside the diagram: how the run came out, why, how to repeat it, and what there is to know of the selected event.
+// The side panel: the verdict, its explanation, the command that reproduces the run, and details of the selected event.
 
 import { el, the } from "./dom.ts";
 import type { Finding } from "./data.ts";
@@ -8,7 +8,7 @@ import { outline } from "./outline.ts";
 import { type Line, changes, compare } from "./standing.ts";
 import { faultId, groupWords, inOne, many, ms, name, roles, sentence, sides } from "./words.ts";
 
-/** What a reader does here. */
+/** Callbacks for user actions in the panel. */
 export interface Acts {
   select(event: number): void;
   light(light: Light): void;
@@ -17,22 +17,22 @@ export interface Acts {
 }
 
 const SIGNS = { held: "✔", violated: "✘", pending: "?", not_exercised: "?" };
-/** How a run came out, by the word in its result. */
+/** Display labels, keyed by the verdict in the run's result. */
 export const VERDICTS: Record<string, string> = {
-  pass: "Passed", fail: "Failed", inconclusive: "Inconclusive", panicked: "Panicked", nondeterministic: "Not deterministic",
+  pass: "Passed", fail: "Failed", inconclusive: "Inconclusive", panicked: "Panicked", nondeterministic: "Nondeterministic",
 };
-/** How a promise stands while a run goes on. */
+/** Symbol and label for each intermediate property status. */
 const STANDING = {
-  held: ["✔", "kept so far"], pending: ["…", "owed"], violated: ["✘", "broken"], not_exercised: ["·", "nothing to judge yet"],
+  held: ["✔", "holds so far"], pending: ["…", "pending"], violated: ["✘", "violated"], not_exercised: ["·", "not exercised yet"],
 };
 const LIGHTS: [Light, string, string][] = [
-  ["direct", "Next to it", "What brought it about, and what it brought about"],
-  ["why", "Why", "The chain of its causes"],
-  ["past", "Whole past", "All that can have influenced it"],
-  ["future", "Future", "All that it can have influenced"],
+  ["direct", "Direct", "Highlight the direct cause and effects"],
+  ["why", "Causes", "Highlight the causal chain"],
+  ["past", "Past", "Highlight all events that could have influenced this event"],
+  ["future", "Future", "Highlight all events that this event could have influenced"],
 ];
 
-/** The run: its name, its verdict, the story of a finding, and the other findings. */
+/** Renders the run's name and verdict, the explanation of assertion `told`, and the other assertions. */
 export function story(run: Run, told: number, acts: Acts): void {
   const { result } = run;
   const params = Object.entries(result.params).map(([name, value]) => `${name}=${value}`);
@@ -47,24 +47,24 @@ export function story(run: Run, told: number, acts: Acts): void {
   ];
   parts.push(el("p", { class: `verdict ${result.verdict}` }, el("b", {}, VERDICTS[result.verdict] ?? result.verdict), summary(run)));
   if (finding?.violation) parts.push(broken(run, finding, acts));
-  // A figure that missed its bound has no story: it stands among the others.
+  // A failed metric assertion has no explanation, so it is listed with the other assertions.
   const others = result.properties.map((one, place) => [one, place] as const).filter(([one, place]) => place !== told || !one.violation);
   const expected: HTMLElement[] = [];
   if (others.length > 0) {
     const list = el("ul", { class: "findings" }, ...others.map(([one, place]) => expectation(one, place, acts)));
-    expected.push(el("section", {}, el("h3", {}, finding?.violation ? "What else was expected" : "What was expected"), list));
+    expected.push(el("section", {}, el("h3", {}, finding?.violation ? "Other assertions" : "Assertions"), list));
   }
-  // Trouble is a reason, and comes before all that explains nothing.
+  // Faults help explain the result, so they precede the other assertions.
   const struck = result.faults.filter((fault) => fault.id);
   if (struck.length > 0) {
     const list = struck.slice(0, 12).map((fault) => el("li", {},
       ...whom(run, fault.id), el("span", {}, fault.what), ...separated(run, fault.id), el("small", {}, ` ${fault.id}${fault.line ? `, line ${fault.line}` : ""}, ${times(fault.fired)}`)));
-    parts.push(el("section", {}, el("h3", {}, "What went wrong on purpose"), el("ul", { class: "faults" }, ...list)));
+    parts.push(el("section", {}, el("h3", {}, "Injected faults"), el("ul", { class: "faults" }, ...list)));
   }
   the("story").replaceChildren(...parts, ...expected, again(result.again));
 }
 
-/** The network, or the nodes that a fault struck, if it strikes some by themselves. */
+/** Renders the target of a fault: the network or the affected nodes, if any. */
 function whom(run: Run, fault: string): (HTMLElement | string)[] {
   if (fault.startsWith("network")) return [el("b", {}, "The network"), " "];
   const number = run.about.faults.findIndex((name) => name.startsWith(`${fault}:`));
@@ -74,21 +74,21 @@ function whom(run: Run, fault: string): (HTMLElement | string)[] {
   return [el("b", {}, names.length > 6 ? `${many(names.length)} nodes` : names.join(", ")), ": "];
 }
 
-/** The sides of a partition. */
+/** Renders the groups of a partition. */
 function separated(run: Run, fault: string): (HTMLElement | string)[] {
   const split = run.splitOf(run.about.faults.findIndex((name) => name.startsWith(`${fault}:`)));
   return split ? [" ", el("code", {}, sides(split))] : [];
 }
 
 function times(count: number): string {
-  return count === 0 ? "never struck" : count === 1 ? "struck once" : `struck ${many(count)} times`;
+  return count === 0 ? "never fired" : count === 1 ? "fired once" : `fired ${many(count)} times`;
 }
 
 function summary(run: Run): string {
   const { metrics, properties } = run.result;
   const all = properties.length;
   const open = properties.filter((finding) => !finding.fine);
-  const counts = [["violated", "violated"], ["held", "not broken"], ["pending", "undecided"], ["not_exercised", "not exercised"]]
+  const counts = [["violated", "violated"], ["held", "not violated"], ["pending", "inconclusive"], ["not_exercised", "not exercised"]]
     .map(([verdict, words]) => [open.filter((finding) => finding.verdict === verdict).length, words] as const)
     .filter(([count]) => count > 0)
     .map(([count, words], place) => (place === 0 ? `${count} of ${all} ${words}` : `${count} ${words}`));
@@ -96,13 +96,13 @@ function summary(run: Run): string {
   return [said, `${many(Number(metrics.events ?? run.count))} events`].filter(Boolean).join("  ·  ");
 }
 
-/** The sentence that broke, what happened, and why, step by step. */
+/** Renders a violated assertion, the violation, and its step-by-step explanation. */
 function broken(run: Run, finding: Finding, acts: Acts): HTMLElement {
   const violation = finding.violation as NonNullable<Finding["violation"]>;
   const steps = violation.why.map((reason) => {
     const event = reason.event === null ? NONE : run.place(reason.event);
-    const [, time, text] = /^([\d.]+ms)  (.*)$/s.exec(reason.text) ?? ["", "", reason.text];
-    // What the network does all the time is seldom what turned the story.
+    const [, time, text] = /^([\d.]+m?s)  (.*)$/s.exec(reason.text) ?? ["", "", reason.text];
+    // Background network behavior is rarely the root cause.
     const isFault = reason.cause !== null && !reason.cause.startsWith("network");
     const blame = [reason.cause, reason.line && `line ${reason.line}`].filter(Boolean).join(", ");
     const content = [el("span", { class: "time" }, time.replace("ms", "")), el("span", { class: isFault ? "blamed" : "" }, text, ...(blame ? [el("small", {}, ` ${blame}`)] : []))];
@@ -114,7 +114,7 @@ function broken(run: Run, finding: Finding, acts: Acts): HTMLElement {
     ...(finding.meaning ? [el("p", { class: "meaning" }, finding.meaning)] : []),
     el("p", { class: "what" }, violation.what),
     el("p", { class: "facts" }, [finding.detail, finding.number, `line ${finding.line}`, finding.fine && "as expected"].filter(Boolean).join("  ·  ")),
-    ...(steps.length > 0 ? [el("h3", {}, "Why"), el("ol", {}, ...steps)] : []));
+    ...(steps.length > 0 ? [el("h3", {}, "Explanation"), el("ol", {}, ...steps)] : []));
 }
 
 function expectation(finding: Finding, place: number, acts: Acts): HTMLElement {
@@ -129,14 +129,14 @@ function expectation(finding: Finding, place: number, acts: Acts): HTMLElement {
 }
 
 function again(command: string): HTMLElement {
-  // A line may end between words, and not behind each hyphen.
+  // Allow line breaks between words, but not after hyphens.
   const words = command.split(" ").flatMap((word) => [el("span", {}, word), " "]);
   const copy = el("button", { type: "button", class: "copy" }, "Copy");
   copy.addEventListener("click", () => copied(copy, command));
-  return el("section", {}, el("h3", {}, "Run it again"), el("div", { class: "command" }, el("code", {}, ...words), copy));
+  return el("section", {}, el("h3", {}, "Reproduce"), el("div", { class: "command" }, el("code", {}, ...words), copy));
 }
 
-/** Puts a text on the clipboard; pages from a disk may not do so in every browser, where a selection does it. */
+/** Copies text to the clipboard. Falls back to a selection in browsers that deny local files the Clipboard API. */
 export async function copied(button: HTMLElement, text: string): Promise<void> {
   try {
     await navigator.clipboard.writeText(text);
@@ -153,7 +153,7 @@ export async function copied(button: HTMLElement, text: string): Promise<void> {
   setTimeout(() => (button.textContent = before), 1200);
 }
 
-/** The selected event with its causes and effects, or nothing. */
+/** Renders the selected event with its cause and effects. Hides the card if no event is selected. */
 export function card(run: Run, event: number, light: Light, acts: Acts): void {
   const place = the("event");
   place.hidden = event === NONE;
@@ -175,16 +175,16 @@ export function card(run: Run, event: number, light: Light, acts: Acts): void {
       el("button", { type: "button", class: "close", "aria-label": "Close", title: "Close (Esc)", on: { click: acts.close } }, "×")),
     el("p", { class: "what" }, group.length > 1 ? inOne(groupWords(run, group)) : sentence(run, event)),
     ...(fault ? [el("p", { class: "facts" }, run.faultOf(event))] : []),
-    el("div", { class: "choice", role: "group", "aria-label": "What is lit" }, ...choice),
-    ...some("Because", cause === NONE ? [] : [cause]),
-    ...some("So", group.flatMap((one) => run.effects(one))),
-    ...some("Messages that it struck", run.struckBy(event)),
+    el("div", { class: "choice", role: "group", "aria-label": "Highlight mode" }, ...choice),
+    ...some("Cause", cause === NONE ? [] : [cause]),
+    ...some("Effects", group.flatMap((one) => run.effects(one))),
+    ...some("Affected messages", run.struckBy(event)),
     ...lights(run, event, acts),
     ...state(run, event),
   );
 }
 
-/** How the promises stood after the event; each leads to the event since which it is so. */
+/** Renders each property's status after the event, linked to the event that set that status. */
 function lights(run: Run, event: number, acts: Acts): HTMLElement[] {
   const light = ({ expect, name }: Finding) => {
     const stood = run.standing.stood(expect, event);
@@ -192,15 +192,15 @@ function lights(run: Run, event: number, acts: Acts): HTMLElement[] {
     const [sign, words] = STANDING[stood.status];
     const since = run.place(stood.event);
     const content = [el("span", { class: "sign", "aria-hidden": true }, sign), name, el("small", {}, ` ${words}`)];
-    const title = since === NONE ? "From the beginning" : `Since event ${stood.event}`;
+    const title = since === NONE ? "Since the start of the run" : `Since event ${stood.event}`;
     return [el("li", { class: stood.status }, since === NONE ? el("span", { title }, ...content)
       : el("button", { type: "button", title, on: { click: () => acts.select(since) } }, ...content))];
   };
   const all = run.result.properties.flatMap(light);
-  return all.length === 0 ? [] : [el("h3", {}, "How the promises stand then"), el("ul", { class: "lights" }, ...all)];
+  return all.length === 0 ? [] : [el("h3", {}, "Property status after this event"), el("ul", { class: "lights" }, ...all)];
 }
 
-/** What the event changed in the state of its node, and all of that. */
+/** Renders the event's changes to its node's state, followed by the full state. */
 function state(run: Run, event: number): HTMLElement[] {
   const known = run.standing.state(event);
   if (!known) return [];
@@ -209,7 +209,7 @@ function state(run: Run, event: number): HTMLElement[] {
     ...some.map(({ text, sign }) => el(sign === "+" ? "ins" : sign === "-" ? "del" : "span", {}, text)));
   const who = name(run.node[event]);
   const changed = changes(lines);
-  const whole = el("details", {}, el("summary", {}, `All that ${who} knows`), text(lines, `State of ${who}`));
-  return changed.length === 0 ? [el("h3", {}, `Nothing changes in ${who}`), whole]
-    : [el("h3", {}, `What changes in ${who}`), text(changed, `Changes in ${who}`), whole];
+  const whole = el("details", {}, el("summary", {}, `Full state of ${who}`), text(lines, `State of ${who}`));
+  return changed.length === 0 ? [el("h3", {}, `No state changes in ${who}`), whole]
+    : [el("h3", {}, `State changes in ${who}`), text(changed, `Changes in ${who}`), whole];
 }

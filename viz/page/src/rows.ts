@@ -1,33 +1,31 @@
-// Which events have a line of their own, and where that line is. A function of the run and of what the reader has asked for.
+// Row layout: assigns events to rows and positions the rows, as a pure function of the run and the view.
 
 import { NONE, type Run } from "./run.ts";
 
-/** Whether lines stand at equal distances, or further apart where more time has passed. */
+/** Row spacing: even, or by elapsed time. */
 export type Axis = "order" | "time";
 
-/** The widest gap that time makes, in lines; a longer one is cut out, and says how long it was. */
+/** Maximum gap for elapsed time, in rows. Longer gaps are truncated and labeled with their duration. */
 const GAP_MAX = 3;
 
-/** The lines from top to bottom. */
+/** The rows, from top to bottom. */
 export interface Rows {
-  /** The event of each line, of a group send the first; `NONE` for a line that stands for several that are folded. */
+  /** The event of each row (for a multicast, the first send), or `NONE` for a row of collapsed events. */
   event: Int32Array;
-  /** The first event of each line, and of how many it is. */
+  /** The first event of each row. `folded` holds the number of collapsed events in each row. */
   first: Int32Array;
   folded: Int32Array;
-  /** Where each line begins, in lines of the plain height, and where the last one ends. */
+  /** The top of each row, followed by the bottom of the last row, in units of the base row height. */
   top: Float64Array;
-  /** The line of each event, or the next line if it has none. */
+  /** The row of each event, or the next row if the event has none. */
   line: Int32Array;
-  /** Is it seen on its line? Else it is folded or filtered out. */
+  /** Whether each event is visible, rather than collapsed or filtered out. */
   own: Uint8Array;
-  /** Is it a line before which an idle stretch was cut out? */
+  /** Whether a truncated idle period precedes each row. */
   cut: Uint8Array;
 }
 
-/**
- * Lines for the events that are `shown`. With `only`, the others of them are folded: a run of them is one line.
- */
+/** Lays out the events in `shown`. If `only` is given, consecutive events outside it are collapsed into one row. */
 export function rows(run: Run, shown: Uint8Array, only: Uint8Array | null, axis: Axis): Rows {
   let count = 0;
   for (let i = 0; i < shown.length; i++) count += shown[i];
@@ -40,7 +38,7 @@ export function rows(run: Run, shown: Uint8Array, only: Uint8Array | null, axis:
     if (shown[i] === 0) continue;
     if (wanted === null || wanted[run.lead[i]] !== 0) {
       own[i] = 1;
-      // A group send has one line.
+      // A multicast occupies one row.
       if (count > 0 && event[count - 1] !== NONE && run.lead[event[count - 1]] === run.lead[i]) {
         line[i] -= 1;
         continue;
@@ -57,7 +55,7 @@ export function rows(run: Run, shown: Uint8Array, only: Uint8Array | null, axis:
     first[count] = i;
     count += 1;
   }
-  // A line that hides a single event is no shorter than the event.
+  // Collapsing a single event saves no space.
   for (let row = 0; row < count; row++) {
     if (folded[row] !== 1) continue;
     [event[row], folded[row]] = [first[row], 0];
@@ -66,14 +64,14 @@ export function rows(run: Run, shown: Uint8Array, only: Uint8Array | null, axis:
   return placed(run, { event: event.subarray(0, count), first: first.subarray(0, count), folded: folded.subarray(0, count), line, own }, axis);
 }
 
-/** Of group sends all are wanted, or none. */
+/** Extends `only` so that each multicast is either fully shown or fully collapsed. */
 function together(run: Run, only: Uint8Array): Uint8Array {
   const all = only.slice();
   for (let i = 0; i < run.count; i++) if (only[i] !== 0) all[run.lead[i]] = 1;
   return all;
 }
 
-/** The events that are seen on a line. */
+/** Returns the visible events in a row. */
 export function eventsOf(rows: Rows, row: number): number[] {
   const events = [];
   const end = row + 1 < rows.first.length ? rows.first[row + 1] : rows.line.length;
@@ -81,7 +79,7 @@ export function eventsOf(rows: Rows, row: number): number[] {
   return events;
 }
 
-/** The lines with their heights. */
+/** Computes the vertical position of each row. */
 function placed(run: Run, lines: Omit<Rows, "top" | "cut">, axis: Axis): Rows {
   const { first } = lines;
   const count = first.length;
@@ -99,7 +97,7 @@ function placed(run: Run, lines: Omit<Rows, "top" | "cut">, axis: Axis): Rows {
   return { ...lines, top, cut };
 }
 
-/** The time that makes a gap of one line: half of what usually passes where time passes at all. */
+/** Returns the duration that maps to a one-row gap: two thirds of the median nonzero time between rows. */
 function usual(run: Run, first: Int32Array): number {
   const passed = [];
   const step = Math.max(1, Math.floor(first.length / 10_000));
@@ -111,7 +109,7 @@ function usual(run: Run, first: Int32Array): number {
   return (passed[passed.length >> 1] ?? 1) / 1.5;
 }
 
-/** The line at a height, in lines of the plain height. */
+/** Returns the row at a vertical position, given in units of the base row height. */
 export function rowAt(rows: Rows, height: number): number {
   let [low, high] = [0, rows.event.length];
   while (low + 1 < high) {

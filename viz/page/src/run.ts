@@ -1,35 +1,35 @@
-// A run as the page thinks of it: events by their place, who brought about whom, and what may have influenced what.
+// The viewer's model of a run: indexed events, their causes, and the happens-before relation.
 
 import type { About, Columns, Result, Split } from "./data.ts";
 import { Standing } from "./standing.ts";
 
-/** No event, no node, no text. */
+/** Sentinel for a missing event, node or string. */
 export const NONE = -1;
 
-/** What befalls a message or the cluster, and is no step of the process at whose lane it stands. */
+/** Event types that affect a message or the cluster and are not steps of the process in whose lane they appear. */
 const NOT_OF_PROCESS = ["drop", "duplicate", "corrupt", "hold", "skip", "fault", "over"];
-/** With these a fault begins or ends. */
+/** Event types that start or end a fault. */
 const SPANS = ["crash", "recover", "away", "join", "fault", "over"];
-/** What only its own process sees: folded until somebody wants it. */
+/** Event types that are local to a process. Hidden by default. */
 export const LOCAL = ["arm", "disarm", "timer", "persist", "mark"];
 
-/** Something that goes wrong for a while: of a node, or of all. */
+/** An interval during which a fault affects one node or all nodes. */
 export interface Span {
   fault: number;
   node: number;
   from: number;
-  /** The event that ended it, or the number of events. */
+  /** The event that ended the fault, or the event count if it never ended. */
   to: number;
-  /** The node is down. */
+  /** Whether the node is down. */
   down: boolean;
 }
 
-/** A recorded run. All arrays have a number an event, and events go by their place in them. */
+/** A recorded run. Events are identified by their index into the column arrays. */
 export class Run {
   readonly result: Result;
   readonly about: About;
   readonly count: number;
-  /** The columns, see there. */
+  /** The event columns. See `Columns`. */
   readonly id: Columns["id"];
   readonly at: Columns["at"];
   readonly node: Columns["node"];
@@ -40,22 +40,22 @@ export class Run {
   readonly fault: Columns["fault"];
   readonly fate: Columns["fate"];
   readonly span: Columns["span"];
-  /** What brought it about, if that was recorded. */
+  /** The cause of each event, or `NONE` if it was not recorded. */
   readonly cause: Int32Array;
-  /** The first message of the group send that it belongs to, or itself. */
+  /** For each event, the first send of its multicast, or the event itself. */
   readonly lead: Int32Array;
-  /** What only a click asks for is not found before. */
+  /** Lazily computed indexes, needed only after user interaction. */
   private steps: Int32Array | null = null;
   private chains: { first: Int32Array; next: Int32Array } | null = null;
   readonly spans: Span[];
   private readonly splits: Map<number, Split>;
   readonly standing: Standing;
   readonly nodes: number;
-  /** How many events there are of each kind. */
+  /** Number of events of each type. */
   readonly counts: number[];
-  /** The kind of those that send a message. */
+  /** The index of the `send` event type. */
   readonly send: number;
-  /** Over how many events the longest message goes. */
+  /** The largest distance, in events, between a send and its outcome. */
   readonly reach: number;
 
   constructor({ about, columns }: { about: About; columns: Columns }) {
@@ -74,7 +74,7 @@ export class Run {
     const send = this.send = about.kinds.indexOf("send");
     const { id, at, node, kind, text, peer, counts, cause, lead } = this;
     let reach = 0;
-    // Where all was recorded, there are no gaps: then places follow from numbers.
+    // A complete trace has no gaps, so indexes can be computed from IDs.
     const isWhole = count > 0 && id[count - 1] - id[0] === count - 1;
     for (let i = 0; i < count; i++) {
       counts[kind[i]] += 1;
@@ -82,7 +82,7 @@ export class Run {
       const from = back === 0 ? NONE : isWhole ? Math.max(NONE, i - back) : this.place(id[i] - back, i);
       cause[i] = from;
       if (i - from > reach && from !== NONE && peer[i] !== NONE && kind[i] !== send) reach = i - from;
-      // Do two messages say the same, for the same reason?
+      // Consecutive sends with the same payload and cause form a multicast.
       const isWith = i > 0 && kind[i] === send && kind[i - 1] === send && cause[i - 1] === from && at[i - 1] === at[i]
         && text[i - 1] === text[i] && node[i - 1] === node[i];
       lead[i] = isWith ? lead[i - 1] : i;
@@ -93,7 +93,7 @@ export class Run {
     this.standing = new Standing(this);
   }
 
-  /** The word for the kind of an event. */
+  /** Returns the name of an event's type. */
   kindOf(event: number): string {
     return this.about.kinds[this.kind[event]];
   }
@@ -102,22 +102,22 @@ export class Run {
     return this.about.texts[this.text[event]] ?? "";
   }
 
-  /** `faults[0]: crash after 2 sends`. */
+  /** Returns the description of an event's fault, such as `faults[0]: crash after 2 sends`. */
   faultOf(event: number): string {
     return this.about.faults[this.fault[event]] ?? "the network";
   }
 
-  /** Whom the partition of this number separates; nothing if it is no partition with groups. */
+  /** Returns the partition with this fault index, or undefined if the fault is not a partition with groups. */
   splitOf(fault: number): Split | undefined {
     return this.splits.get(fault);
   }
 
-  /** When a fault held that began with this event; nothing if none did. */
+  /** Returns the fault interval that starts at this event, if any. */
   spanFrom(event: number): Span | undefined {
     return this.spans.find((span) => span.from === event);
   }
 
-  /** The messages that a fault struck which began with this event, as a partition cuts them. */
+  /** Returns the messages affected by the fault that starts at this event, such as those that a partition drops. */
   struckBy(event: number): number[] {
     const span = this.spanFrom(event);
     const all = [];
@@ -127,9 +127,9 @@ export class Run {
     return all;
   }
 
-  /** Where the event of this number is, before `end`; `NONE` if it was not recorded. */
+  /** Returns the index of the event with this ID, searching below `end`, or `NONE` if it was not recorded. */
   place(id: number, end = this.count): number {
-    // Where all was recorded, there are no gaps.
+    // Fast path: a complete trace has no gaps.
     const guess = id - this.id[0];
     if (guess >= 0 && guess < end && this.id[guess] === id) return guess;
     let [low, high] = [0, end];
@@ -141,7 +141,7 @@ export class Run {
     return low < end && this.id[low] === id ? low : NONE;
   }
 
-  /** The step of the same process before each event. */
+  /** For each event, the previous step of the same process. */
   private get before(): Int32Array {
     if (this.steps) return this.steps;
     const before = new Int32Array(this.count).fill(NONE);
@@ -156,11 +156,11 @@ export class Run {
     return (this.steps = before);
   }
 
-  /** Effects as lists: the first of each event, and the one after each effect. */
+  /** Effects as linked lists: each event's first effect and each effect's next sibling. */
   private get lists(): { first: Int32Array; next: Int32Array } {
     if (this.chains) return this.chains;
     const [first, next] = [new Int32Array(this.count).fill(NONE), new Int32Array(this.count).fill(NONE)];
-    // From the last to the first, each effect goes before those that are known.
+    // Iterate backward and prepend, so that each list is in event order.
     for (let i = this.count - 1; i >= 0; i--) {
       const cause = this.cause[i];
       if (cause === NONE) continue;
@@ -170,7 +170,7 @@ export class Run {
     return (this.chains = { first, next });
   }
 
-  /** What it brought about directly. */
+  /** Returns the direct effects of an event. */
   effects(event: number): number[] {
     const all = [];
     const { first, next } = this.lists;
@@ -178,21 +178,21 @@ export class Run {
     return all;
   }
 
-  /** The messages of the group send that it belongs to, or itself alone. */
+  /** Returns all sends of the event's multicast, or only the event itself. */
   group(event: number): number[] {
     const all = [];
     for (let i = this.lead[event]; i < this.count && this.lead[i] === this.lead[event]; i++) all.push(i);
     return all;
   }
 
-  /** The chain of causes that ends in an event, oldest first. */
+  /** Returns the causal chain that ends at an event, oldest first. */
   chain(event: number): number[] {
     const all = [];
     for (let i = event; i !== NONE; i = this.cause[i]) all.push(i);
     return all.reverse();
   }
 
-  /** All that can have influenced an event: its causes, and what their processes had done before. */
+  /** Returns the causal past of an event: its causes and the earlier steps of their processes, transitively. */
   past(event: number): Uint8Array {
     const { cause, before } = this;
     const lit = new Uint8Array(this.count);
@@ -205,7 +205,7 @@ export class Run {
     return lit;
   }
 
-  /** All that an event can have influenced. */
+  /** Returns the causal future of an event: all events that it could have influenced. */
   future(event: number): Uint8Array {
     const { cause, before } = this;
     const lit = new Uint8Array(this.count);
@@ -217,7 +217,7 @@ export class Run {
     return lit;
   }
 
-  /** When which fault held, and who was down. */
+  /** Finds the intervals during which faults were active or nodes were down. */
   private findSpans(): Span[] {
     const spans: Span[] = [];
     const open = new Map<string, Span>();

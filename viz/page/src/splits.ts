@@ -1,14 +1,14 @@
-// Partitions between the lanes: those who can talk stand in one box, and what is cut off ends at its wall.
+// Draws network partitions. Connected nodes share a box, and dropped messages end at its boundary.
 
 import type { Split } from "./data.ts";
 import type { Scene } from "./draw.ts";
 import type { Lanes } from "./lanes.ts";
 import { NONE } from "./run.ts";
 
-/** What was found for lanes: each message that is cut asks again. */
+/** Cache of lane groups, which are looked up for every message that a partition drops. */
 const known = new WeakMap<Lanes, Map<Split, (number | null)[]>>();
 
-/** The group of each lane; null where nothing is cut, or where hidden nodes of several groups share a lane. */
+/** Returns each lane's group, or null if its node is unaffected or it holds hidden nodes from several groups. */
 function groupsOf(lanes: Lanes, split: Split): (number | null)[] {
   const before = known.get(lanes) ?? new Map();
   known.set(lanes, before);
@@ -21,7 +21,7 @@ function groupsOf(lanes: Lanes, split: Split): (number | null)[] {
   return groups;
 }
 
-/** A box around neighbours of one group, from `top` to `bottom`. */
+/** Draws a box around adjacent lanes of the same group, from `top` to `bottom`. */
 export function boxes(ink: CanvasRenderingContext2D, scene: Scene, split: Split, top: number, bottom: number): void {
   const { lanes, inks } = scene;
   const groups = groupsOf(lanes, split);
@@ -44,7 +44,7 @@ export function boxes(ink: CanvasRenderingContext2D, scene: Scene, split: Split,
   }
 }
 
-/** How many lanes it is from the left to the wall at which a message between two lanes ends: that around the group of its sender. */
+/** Returns the position, in lanes from the left, at which a dropped message ends: the boundary of its sender's group. */
 export function wall(lanes: Lanes, split: Split, from: number, to: number): number {
   const groups = groupsOf(lanes, split);
   const step = Math.sign(to - from);

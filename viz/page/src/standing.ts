@@ -1,12 +1,12 @@
-// How the promises stood at a moment, and what a node knew: for runs that were looked at event by event.
+// Property statuses and node states at each event, for runs that recorded them.
 
 import type { State, Status, Stood } from "./data.ts";
 import { NONE, type Run } from "./run.ts";
 
-/** Events that a process hears of. What it does then follows at once, and belongs to the same step. */
+/** Event types that are inputs to a process. The resulting actions follow immediately and belong to the same step. */
 const HEARD = ["request", "recv", "timer", "crash", "recover", "fault", "over", "join"];
 
-/** The last of some changes at an event or before it. */
+/** Returns the index of the last change at or before an event, or -1. */
 function last<T extends { event: number }>(changes: T[], id: number): number {
   let [low, high] = [0, changes.length];
   while (low < high) {
@@ -17,7 +17,7 @@ function last<T extends { event: number }>(changes: T[], id: number): number {
   return low - 1;
 }
 
-/** Changes over a run, sorted by what they are about. */
+/** Status and state changes of a run, grouped by assertion and by node. */
 export class Standing {
   private readonly lights = new Map<string, Stood[]>();
   private readonly states = new Map<number, State[]>();
@@ -27,13 +27,13 @@ export class Standing {
     for (const state of run.about.states) add(this.states, state.node, state);
   }
 
-  /** How an expectation stood after an event, and since when; nothing if that is not known. */
+  /** Returns an assertion's latest status change at or before an event, or undefined if there is none. */
   stood(sentence: string, event: number): Stood | undefined {
     const changes = this.lights.get(sentence) ?? [];
     return changes[last(changes, this.run.id[event])];
   }
 
-  /** From when to when an expectation was owed or broken: the first event and the one after the last. */
+  /** Returns the half-open event intervals in which an assertion was pending or violated. */
   trouble(sentence: string): { from: number; to: number; status: Status }[] {
     const changes = this.lights.get(sentence) ?? [];
     return changes.map((change, i) => ({
@@ -43,7 +43,7 @@ export class Standing {
     })).filter(({ from, status }) => from !== NONE && (status === "pending" || status === "violated"));
   }
 
-  /** The state of the node of an event before and after it; nothing if that is not known. */
+  /** Returns the state of an event's node before and after the event, or null if it was not recorded. */
   state(event: number): { before: string; after: string } | null {
     const { run } = this;
     const changes = this.states.get(run.node[event]) ?? [];
@@ -56,7 +56,7 @@ export class Standing {
   }
 }
 
-/** The state after so many changes. */
+/** Reconstructs a state by applying the changes up to and including index `place`. */
 function text(changes: State[], place: number): string {
   let lines: string[] = [];
   for (const { steps } of changes.slice(0, place + 1)) {
@@ -76,13 +76,13 @@ function add<K, V>(all: Map<K, V[]>, key: K, value: V): void {
   else all.set(key, [value]);
 }
 
-/** A line of a text and whether it is new, gone, or as it was. */
+/** A line of a diff: added, removed or unchanged. */
 export interface Line {
   text: string;
   sign: "+" | "-" | " ";
 }
 
-/** Two texts line by line, with the longest common part. */
+/** Computes a line diff using the longest common subsequence. */
 export function compare(before: string, after: string): Line[] {
   const [a, b] = [before.split("\n"), after.split("\n")];
   const width = b.length + 1;
@@ -107,7 +107,7 @@ export function compare(before: string, after: string): Line[] {
   return lines;
 }
 
-/** Only what has changed, and where that belongs: the lines above it that are indented less. */
+/** Returns the changed lines and their ancestors in the outline. */
 export function changes(lines: Line[]): Line[] {
   const kept = new Set<number>();
   const depth = (line: Line) => line.text.search(/\S|$/);

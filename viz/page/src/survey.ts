@@ -1,4 +1,4 @@
-// The overview in its element above the lanes: it is drawn there, framed by what the window shows, and moves the window.
+// The overview widget above the lanes. It draws the overview, outlines the viewport, and scrolls the diagram on click or drag.
 
 import { Curves } from "./curves.ts";
 import type { Diagram } from "./diagram.ts";
@@ -7,10 +7,10 @@ import { Overview, height, wanted } from "./overview.ts";
 import type { Axis, Rows } from "./rows.ts";
 import type { Run } from "./run.ts";
 
-/** The overview of so many events takes longer than a frame. */
+/** Event count at which drawing the overview takes longer than a frame. */
 const LONG = 10_000;
 
-/** The overview of the run that is seen. */
+/** The overview of the active run. */
 export class Survey {
   private readonly map = the<HTMLCanvasElement>("map");
   private readonly known = new Map<Run, Overview>();
@@ -20,7 +20,7 @@ export class Survey {
   private axis: Axis = "time";
   private rows: Rows | null = null;
 
-  /** A click on a node that has no lane gives it one, by `add`. */
+  /** `add` is called with the clicked node, to give that node a lane. */
   constructor(private readonly diagram: () => Diagram, add: (node: number) => void) {
     const { map } = this;
     map.addEventListener("pointerdown", (pointer) => {
@@ -35,7 +35,7 @@ export class Survey {
     matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => this.draw());
   }
 
-  /** Shows a run, if it is longer than the screen. Of a long one the lanes are seen first. */
+  /** Shows the overview if the run needs one. For long runs, drawing is deferred so that the lanes appear first. */
   show(run: Run, axis: Axis): void {
     if (this.run === run && this.axis === axis) return;
     [this.run, this.axis] = [run, axis];
@@ -47,7 +47,7 @@ export class Survey {
     else requestAnimationFrame(() => setTimeout(() => this.draw()));
   }
 
-  /** Frames what the window shows. */
+  /** Outlines the range that is visible in the viewport. */
   frame(rows: Rows): void {
     this.rows = rows;
     const { overview } = this;

@@ -1,4 +1,4 @@
-// The row above the diagram: what to look for, which kinds and nodes, how far apart.
+// The toolbar above the diagram: search, event type and node filters, and spacing.
 
 import { el, the } from "./dom.ts";
 import { parseNodes, printNodes } from "./lanes.ts";
@@ -7,10 +7,10 @@ import type { Run } from "./run.ts";
 import type { View } from "./view.ts";
 import { many } from "./words.ts";
 
-/** So long nobody has typed before a search begins, in milliseconds. */
+/** Debounce delay of the search field, in milliseconds. */
 const PAUSE = 120;
 
-/** Listens to the tools. `change` is told what the reader wants to be different; an empty list of nodes means the usual ones. */
+/** Registers the toolbar's listeners. `change` receives each view update; an empty node list selects the default nodes. */
 export function listen(run: () => Run, view: () => View, change: (change: Partial<View>) => void): void {
   const text = the<HTMLInputElement>("text");
   let wait = 0;
@@ -32,7 +32,7 @@ export function listen(run: () => Run, view: () => View, change: (change: Partia
   });
 }
 
-/** Shows what is chosen, and how many events are seen. */
+/** Updates the toolbar with the current options and the number of visible events. */
 export function show(run: Run, view: View, seen: number, isLit: boolean): void {
   const all = many(run.count);
   the("count").textContent = seen === run.count ? `${all} events` : `${many(seen)} of ${all} events`;

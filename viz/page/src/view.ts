@@ -1,4 +1,4 @@
-// What the reader has asked for: a plain value, with which a run opens, and which a link can name.
+// The view state: a plain value that holds the user's display options and can be encoded in a link.
 
 import { chosen, parseNodes, printNodes } from "./lanes.ts";
 import { type Light, type Lit, story, worst } from "./light.ts";
@@ -6,34 +6,34 @@ import { type Link, print } from "./link.ts";
 import type { Axis } from "./rows.ts";
 import { LOCAL, NONE, type Run } from "./run.ts";
 
-/** More lines than this begin folded around what is lit. */
+/** Runs with more events than this start with non-highlighted events collapsed. */
 const FOLD_ABOVE = 60;
-/** Heights of a line, in pixels. */
+/** Row height at each zoom level, in pixels. */
 export const ZOOM = [2, 4, 8, 16, 24, 32];
 
-/** How a run is seen. */
+/** Display options for a run. */
 export interface View {
   run: number;
   selected: number;
   light: Light;
-  /** The finding whose story is told. */
+  /** Index of the assertion whose violation is explained. */
   finding: number;
-  /** Only what is lit has lines of its own. */
+  /** Whether non-highlighted events are collapsed. */
   only: boolean;
   axis: Axis;
   text: string;
-  /** Kinds of events that are folded away. */
+  /** Hidden event types. */
   hidden: string[];
   nodes: number[];
   zoom: number;
 }
 
-/** The view that a run opens with: at its failure, or on the whole. */
+/** Returns the initial view of a run, focused on its failure if it has one. */
 export function begin(run: Run, place: number): View {
   const finding = worst(run);
   const told = run.result.properties[finding];
   const lit = told ? story(run, told) : null;
-  // Those who acted, and some of those who were left out.
+  // Prefer nodes with highlighted events, then nodes named in the violation.
   const matter = [...(lit ? litNodes(run, lit) : []), ...(told?.violation?.nodes ?? [])];
   return {
     run: place, selected: NONE, light: "direct", finding, only: lit !== null && run.count > FOLD_ABOVE, axis: "time", text: "",
@@ -41,14 +41,14 @@ export function begin(run: Run, place: number): View {
   };
 }
 
-/** The nodes at which something is lit, the latest first. */
+/** Returns the nodes with highlighted events, most recent first. */
 function litNodes(run: Run, lit: Lit): Set<number> {
   const nodes = new Set<number>();
   for (let event = run.count - 1; event >= 0; event--) if (lit[event] !== 0) nodes.add(run.node[event]);
   return nodes;
 }
 
-/** A link to a view: what is as in the beginning is not named. */
+/** Encodes a view as a link, omitting values that match the initial view. */
 export function toLink(run: Run, view: View, plain: View): string {
   const other = <T>(now: T, before: T) => (now === before ? undefined : now);
   const selected = view.selected !== NONE;
@@ -66,7 +66,7 @@ export function toLink(run: Run, view: View, plain: View): string {
   });
 }
 
-/** What a link says of a view of this run, as far as it is there. */
+/** Builds a view from a link, using the initial view for missing values. */
 export function fromLink(run: Run, link: Partial<Link>, plain: View): View {
   return {
     ...plain,

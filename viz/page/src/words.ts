@@ -1,10 +1,10 @@
-// An event in words, for people who know neither the protocol nor the program.
+// Describes events in plain English, for readers unfamiliar with the protocol or the simulator.
 
 import type { Split } from "./data.ts";
 import { printNodes } from "./lanes.ts";
 import { NONE, type Run } from "./run.ts";
 
-/** Who did what, with which value, and what else there is to know. */
+/** An event description: subject, action, payload and details. */
 export interface Words {
   who: string;
   does: string;
@@ -12,33 +12,33 @@ export interface Words {
   more: string;
 }
 
-/** What became of a message that was not received, after "its message to n3". */
+/** Descriptions of drop reasons. Each follows a phrase such as "n0's message to n3". */
 const FATES: Record<string, string> = {
-  lost: "is lost on the way",
-  corrupted: "is damaged on the way",
-  overflow: "finds the queue full",
-  cut: "is cut off",
+  lost: "is lost in transit",
+  corrupted: "is corrupted and dropped",
+  overflow: "is dropped by a full queue",
+  cut: "is dropped by a partition",
   "not sent": "is not sent",
-  refused: "is refused",
-  "no channel": "has no channel to take",
+  refused: "is rejected",
+  "no channel": "has no channel",
 };
 
-/** A number of things: `12,345`. What browsers have for that takes longer than all of a small page. */
+/** Formats a count as `12,345`. The browser's locale formatting takes longer than rendering an entire small trace. */
 export function many(number: number): string {
   return String(number).replace(/\B(?=(\d{3})+$)/g, ",");
 }
 
-/** `n3`, or all. */
+/** Returns a node name such as `n3`, or "all" for `NONE`. */
 export function name(node: number): string {
   return node === NONE ? "all" : `n${node}`;
 }
 
-/** Nanoseconds as milliseconds with three digits behind the point, as everywhere in Stormglass. */
+/** Formats nanoseconds as milliseconds with three decimal places, like all Stormglass output. */
 export function ms(nanoseconds: number): string {
   return (Math.floor(nanoseconds / 1000) / 1000).toFixed(3);
 }
 
-/** A length of time in the unit that suits it. */
+/** Formats a duration in a suitable unit. */
 export function length(nanoseconds: number): string {
   for (const [unit, size] of [["s", 1e9], ["ms", 1e6], ["µs", 1e3]] as const) {
     if (nanoseconds >= size) return `${Number((nanoseconds / size).toPrecision(3))} ${unit}`;
@@ -46,12 +46,12 @@ export function length(nanoseconds: number): string {
   return `${nanoseconds} ns`;
 }
 
-/** The fault behind an event: `faults[0]`. */
+/** Returns the ID of the fault that caused an event, such as `faults[0]`. */
 export function faultId(run: Run, event: number): string {
   return run.fault[event] === NONE ? "" : run.faultOf(event).split(":")[0];
 }
 
-/** Whom a partition separates: `n0, n1 | n2-n4`. */
+/** Formats the groups of a partition, such as `n0, n1 | n2-n4`. */
 export function sides(split: Split): string {
   const groups: number[][] = [];
   split.groups.forEach((group, node) => group !== null && (groups[group] ??= []).push(node));
@@ -60,7 +60,7 @@ export function sides(split: Split): string {
   return some.join(split.one_way ? " ↛ " : " | ");
 }
 
-/** Who is what, if not all are the same: `n0 broker`, `n1-n4 consumer`. */
+/** Lists the nodes by role, such as `n0 broker`, `n1-n4 consumer`. Empty if all nodes have the same role. */
 export function roles(run: Run): string[] {
   const nodes = new Map<string, number[]>();
   run.about.roles?.forEach((role, node) => {
@@ -70,13 +70,13 @@ export function roles(run: Run): string[] {
   return [...nodes].map(([role, some]) => `${named(some)} ${role}`);
 }
 
-/** `n0, n2-n4`, or how many, if they are many. */
+/** Formats nodes as `n0, n2-n4`, or as a count if the list is too long. */
 function named(nodes: number[]): string {
   const text = printNodes(nodes).replace(/\d+/g, "n$&");
   return text.length > 40 ? `${many(nodes.length)} nodes` : text;
 }
 
-/** The event in words. */
+/** Describes an event. */
 export function words(run: Run, event: number): Words {
   const who = name(run.node[event]);
   const peer = run.peer[event] === run.node[event] ? "itself" : name(run.peer[event]);
@@ -89,7 +89,7 @@ export function words(run: Run, event: number): Words {
       : say(one, run.faultOf(event), "");
   const split = run.node[event] === NONE ? run.splitOf(run.fault[event]) : undefined;
   switch (run.kindOf(event)) {
-    case "request": return say("is asked for");
+    case "request": return say("receives request");
     case "deliver": return say("delivers");
     case "send": return say(`sends to ${peer}`, message);
     case "recv": {
@@ -98,39 +98,39 @@ export function words(run: Run, event: number): Words {
     }
     case "drop": {
       const fate = run.about.fates[run.fate[event]];
-      if (fate === "down") return say(`is down and misses, from ${peer},`, message);
-      if (fate === "not received") return say(`does not take in, from ${peer},`, message);
+      if (fate === "down") return say(`is down and misses a message from ${peer}:`, message);
+      if (fate === "not received") return say(`fails to receive from ${peer}`, message);
       return sent(FATES[fate] ?? fate);
     }
-    case "duplicate": return sent("is doubled");
-    case "corrupt": return sent("is changed on the way");
-    case "hold": return sent("waits for the network");
-    case "skip": return say("is down and cannot be asked for");
+    case "duplicate": return sent("is duplicated");
+    case "corrupt": return sent("is corrupted in transit");
+    case "hold": return sent("is held by the network");
+    case "skip": return say("is down and skips request");
     case "crash": return say("crashes", run.faultOf(event), "");
-    case "recover": return say("is back", run.faultOf(event), "");
-    case "away": return say("is no member from now on", run.faultOf(event), "");
+    case "recover": return say("restarts", run.faultOf(event), "");
+    case "away": return say("is no longer a member", run.faultOf(event), "");
     case "join": return say("joins", run.faultOf(event), "");
     case "fault":
       if (split) {
         const span = run.spanFrom(event);
-        const lasts = span && span.to < run.count ? `for ${length(run.at[span.to] - run.at[event])}` : "to the end";
-        return { who: "The network", does: " is cut:", what: sides(split), more: `${fault}, ${lasts}` };
+        const lasts = span && span.to < run.count ? `for ${length(run.at[span.to] - run.at[event])}` : "until the end of the run";
+        return { who: "The network", does: " is partitioned:", what: sides(split), more: `${fault}, ${lasts}` };
       }
-      return struck("is struck", "is struck:");
+      return struck("is affected by a fault", "is affected by a fault:");
     case "over":
-      if (split) return { who: "The network", does: " is healed:", what: sides(split), more: fault };
-      return struck("is well again", "is well again after");
-    case "panic": return say("breaks an invariant of its own: the protocol panics", "", "");
-    case "arm": return say("sets a timer", `for ${length(run.span[event])}`);
-    case "disarm": return say("stops its timer");
-    case "timer": return say("acts on its timer");
-    case "persist": return say("writes to its disk");
-    case "mark": return say("reaches");
+      if (split) return { who: "The network", does: " partition heals:", what: sides(split), more: fault };
+      return struck("recovers from a fault", "recovers from");
+    case "panic": return say("panics: the protocol violated an internal invariant", "", "");
+    case "arm": return say("sets timer", `for ${length(run.span[event])}`);
+    case "disarm": return say("cancels timer");
+    case "timer": return say("handles timer");
+    case "persist": return say("persists");
+    case "mark": return say("records mark");
     default: return say(run.kindOf(event));
   }
 }
 
-/** A group send in words. */
+/** Describes a multicast. */
 export function groupWords(run: Run, events: number[]): Words {
   const names = events.map((event) => (run.peer[event] === run.node[event] ? "itself" : name(run.peer[event])));
   const some = names.length > 8 ? [...names.slice(0, 6), `${names.length - 6} more`] : names;
@@ -138,12 +138,12 @@ export function groupWords(run: Run, events: number[]): Words {
   return { ...words(run, events[0]), does: ` sends to ${some.slice(0, -1).join(", ")} and ${some.at(-1)}`, more: numbers };
 }
 
-/** The event as one sentence, for search, screen readers and tooltips. */
+/** Describes an event in one sentence, for search, screen readers and tooltips. */
 export function sentence(run: Run, event: number): string {
   return inOne(words(run, event));
 }
 
-/** Words as plain text. */
+/** Joins a description into plain text. */
 export function inOne({ who, does, what, more }: Words): string {
   return `${who}${does}${what && ` ${what}`}${more && ` (${more})`}`;
 }

@@ -1,4 +1,4 @@
-// The page in a real browser: what it opens with, clicks, keys, hostile payloads, links, and how quick it is.
+// Browser tests of the trace viewer: initial view, mouse and keyboard input, malicious payloads, links and performance.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -35,7 +35,7 @@ const RESULT: Partial<Result> = {
   }],
 };
 
-/** Whoever has no browser is told so. */
+/** Returns the path of Chromium, or undefined if it is not installed. */
 function found(): string | undefined {
   for (const name of [process.env.CHROMIUM, "chromium", "chromium-browser", "google-chrome"]) {
     try {
@@ -46,7 +46,7 @@ function found(): string | undefined {
 }
 
 const program = found();
-const skip = program ? false : "there is no Chromium here";
+const skip = program ? false : "Chromium is not installed";
 const folder = mkdtempSync(join(tmpdir(), "stormglass-page-"));
 let browser: Browser;
 const troubles: string[] = [];
@@ -61,7 +61,7 @@ after(async () => {
   rmSync(folder, { recursive: true });
 });
 
-/** Opens a page from the disk, as people do, and listens for errors and requests. */
+/** Opens the viewer from a local file and records errors and network requests. */
 async function open(name: string, runs: Buffer[], hash = ""): Promise<Page> {
   const file = join(folder, `${name}.html`);
   writeFileSync(file, page(...runs));
@@ -75,14 +75,14 @@ async function open(name: string, runs: Buffer[], hash = ""): Promise<Page> {
   return tab;
 }
 
-test("opens at the failure, and hostile payloads stay text", { skip }, async () => {
+test("opens at the failure and renders malicious payloads as text", { skip }, async () => {
   const tab = await open("failure", [data(RESULT, LINES, ["faults[0]: crash"])]);
   assert.match(await tab.innerText(".broken h2"), /eventually agreement within 1s/);
   assert.match(await tab.innerText(".command"), /stormglass run x.ron --seed 7/);
   assert.equal(await tab.innerText("h1"), HOSTILE);
   assert.equal(await tab.locator("img").count(), 0);
   assert.notEqual(await tab.title(), "broken into");
-  // The crash and the delivery have their causes lit, and the timer is folded.
+  // The causes of the crash and the delivery are highlighted, and the timer is hidden.
   assert.equal(await tab.locator(".line").count(), 6);
   assert.equal(await tab.locator(".line.dim").count(), 0);
   assert.equal(await tab.innerText(".names .wronged"), "n2");
@@ -90,7 +90,7 @@ test("opens at the failure, and hostile payloads stay text", { skip }, async () 
   await tab.close();
 });
 
-test("figures that missed their bounds are told, each of them", { skip }, async () => {
+test("lists every failed metric assertion", { skip }, async () => {
   const figure = (expect: string, verdict: string) => ({
     expect, kind: "metric", name: "success_ratio", number: "", verdict, meant_to_break: false, fine: verdict === "held", detail: "0.5", line: 3, violation: null,
   });
@@ -103,13 +103,13 @@ test("figures that missed their bounds are told, each of them", { skip }, async 
   await tab.close();
 });
 
-test("clicks and keys lead from an event to its causes", { skip }, async () => {
+test("mouse and keyboard navigate from an event to its causes", { skip }, async () => {
   const tab = await open("keys", [data(RESULT, LINES, ["faults[0]: crash"])]);
   await tab.click("#event-6");
-  assert.match(await tab.innerText("#event"), /Event 6[^]*Because[^]*n1 receives from n0/);
+  assert.match(await tab.innerText("#event"), /Event 6[^]*Cause[^]*n1 receives from n0/);
   assert.equal(await tab.locator(".line:not(.dim)").count(), 2);
   await tab.click("#event-6");
-  assert.equal(await tab.getAttribute("#event [aria-pressed=true]", "title"), "All that can have influenced it");
+  assert.equal(await tab.getAttribute("#event [aria-pressed=true]", "title"), "Highlight all events that could have influenced this event");
   assert.equal(await tab.locator(".line:not(.dim)").count(), 4);
   await tab.keyboard.press("ArrowLeft");
   assert.equal(await tab.getAttribute(".scroll", "aria-activedescendant"), "event-5");
@@ -128,18 +128,18 @@ test("clicks and keys lead from an event to its causes", { skip }, async () => {
   await again.close();
 });
 
-test("a link to what is no longer there says so", { skip }, async () => {
+test("warns about a link to a missing event", { skip }, async () => {
   const tab = await open("old", [data(RESULT, LINES)], "#event=99&of=1111-1111-1111-1111");
   assert.match(await tab.innerText("#note"), /event 99/);
   assert.match(await tab.innerText(".broken h2"), /agreement/);
   await tab.close();
 });
 
-test("hidden lanes lose no messages", { skip }, async () => {
+test("messages to hidden lanes remain visible", { skip }, async () => {
   const tab = await open("lanes", [data({ nodes: 3 }, LINES, ["faults[0]: crash"])]);
   await tab.click(".names button:text('n1')");
   assert.deepEqual(await tab.locator(".names > *").allInnerTexts(), ["n0", "n2", "+1"]);
-  // The receipt has no line, and its message still has an end.
+  // The receive event has no row, but its arrow is still drawn.
   assert.equal(await tab.locator("#event-5").count(), 0);
   const blue = await tab.evaluate(() => {
     const canvas = document.querySelector(".window canvas") as HTMLCanvasElement;
@@ -150,7 +150,7 @@ test("hidden lanes lose no messages", { skip }, async () => {
   await tab.close();
 });
 
-test("beside an event stands what it changed, and how the promises stood", { skip }, async () => {
+test("the event card shows state changes and property statuses", { skip }, async () => {
   const sentence = "eventually agreement within 1s";
   const tab = await open("states", [data(RESULT, LINES, [], {
     lights: [{ event: 0, sentence, status: "not_exercised" }, { event: 5, sentence, status: "pending" }],
@@ -160,7 +160,7 @@ test("beside an event stands what it changed, and how the promises stood", { ski
     ],
   })]);
   await tab.click("#event-6");
-  assert.match(await tab.innerText(".lights"), /agreement owed/);
+  assert.match(await tab.innerText(".lights"), /agreement pending/);
   assert.ok((await tab.locator("#event ins").allInnerTexts()).some((line) => line.trim() === `next: ${HOSTILE}`));
   assert.equal(await tab.locator("img").count(), 0);
   await tab.click(".lights button");
@@ -168,30 +168,30 @@ test("beside an event stands what it changed, and how the promises stood", { ski
   await tab.close();
 });
 
-test("one can go far away and close again", { skip }, async () => {
+test("zooms out and back in", { skip }, async () => {
   const tab = await open("zoom", [data(RESULT, LINES, ["faults[0]: crash"])]);
   for (const key of "-----") await tab.keyboard.press(key);
-  assert.equal(await tab.locator(".words").count(), 0, "they have no room");
+  assert.equal(await tab.locator(".words").count(), 0, "descriptions are hidden when zoomed out");
   for (const key of "+++++++") await tab.keyboard.press(key);
   assert.equal(await tab.locator(".line").count(), 6);
   assert.deepEqual(troubles, []);
   await tab.close();
 });
 
-test("two runs stand beside each other and show where they part", { skip }, async () => {
+test("shows two runs side by side and marks their divergence", { skip }, async () => {
   const other = LINES.filter((line) => line.id < 6);
   const runs = [data(RESULT, LINES, [], { parts: 6 }), data({ ...RESULT, seed: "8" }, other)];
   const tab = await open("two", runs);
   assert.equal(await tab.locator(".diagram:visible").count(), 2);
-  assert.equal(await tab.innerText("#event-6 .parting"), "they part");
-  await tab.click("text=To the first difference");
+  assert.equal(await tab.innerText("#event-6 .parting"), "diverges");
+  await tab.click("text=Go to first difference");
   assert.match(await tab.innerText("#event h2"), /Event 6/);
-  // A click asks the run in which it is.
+  // A click activates the run in the clicked diagram.
   await tab.click("#other-event-5 .words");
   assert.match(await tab.innerText("#story"), /seed 8/);
   assert.match(await tab.innerText("#event h2"), /Event 5/);
   assert.equal(await tab.locator(".line.selected").count(), 2);
-  // Where there is no room for both, one is seen.
+  // A narrow window shows only one run.
   await tab.setViewportSize({ width: 700, height: 900 });
   await tab.waitForFunction(() => document.querySelectorAll(".diagram:not([hidden])").length === 1);
   await tab.keyboard.press("d");
@@ -199,15 +199,15 @@ test("two runs stand beside each other and show where they part", { skip }, asyn
   await tab.click("text=First difference: event 6");
   assert.match(await tab.innerText("#event h2"), /Event 6/);
   await tab.keyboard.press("d");
-  assert.match(await tab.innerText("#runs"), /does nothing more/);
+  assert.match(await tab.innerText("#runs"), /has no further events/);
   assert.deepEqual(troubles, []);
   await tab.close();
 });
 
-test("figures stand below the overview, on its axis", { skip }, async () => {
+test("draws metric charts on the overview's axis", { skip }, async () => {
   const courses = [{ name: "p99(call_latency)", unit: "ns", points: [[MS, 2 * MS], [2 * MS, null], [3 * MS, 5 * MS]] as [number, number | null][] }];
   const tab = await open("courses", [data(RESULT, LINES, [], { courses })]);
-  assert.match(await tab.innerText(".course"), /p99\(call_latency\) up to 5 ms/);
+  assert.match(await tab.innerText(".course"), /p99\(call_latency\) max 5 ms/);
   const { width = 0 } = await tab.locator(".course canvas").boundingBox() ?? {};
   await tab.hover(".course canvas", { position: { x: width / 4, y: 9 } });
   assert.match(await tab.innerText(".course"), /2 ms at 1 ms/);
@@ -215,7 +215,7 @@ test("figures stand below the overview, on its axis", { skip }, async () => {
   await tab.close();
 });
 
-test("tools take what is typed, and keys wait", { skip }, async () => {
+test("typing in the toolbar does not trigger shortcuts", { skip }, async () => {
   const tab = await open("tools", [data(RESULT, LINES)]);
   await tab.fill("#nodes", "");
   await tab.type("#nodes", "0-1, 2 to");
@@ -223,13 +223,13 @@ test("tools take what is typed, and keys wait", { skip }, async () => {
   await tab.fill("#nodes", "0-1");
   await tab.keyboard.press("Enter");
   assert.deepEqual(await tab.locator(".names > *").allInnerTexts(), ["n0", "n1", "+1"]);
-  await tab.click("text=Kinds");
+  await tab.click("text=Event types");
   await tab.click("#kinds >> text=timer");
   assert.equal(await tab.isChecked("#kinds [name=timer]"), true);
   await tab.close();
 });
 
-/** A long run: everybody tells somebody what it has heard. */
+/** Generates a long run in which each node forwards the messages that it receives. */
 function long(count: number): Line[] {
   const lines: Line[] = [];
   for (let id = 1; lines.length < count; id += 2) {
@@ -240,7 +240,7 @@ function long(count: number): Line[] {
   return lines;
 }
 
-test("a hundred thousand events load at once and scroll", { skip }, async (context) => {
+test("loads and scrolls 100,000 events quickly", { skip }, async (context) => {
   const tab = await open("long", [data({ nodes: 32 }, long(100_000))]);
   const took = await tab.evaluate(() => Number(document.body.dataset.took));
   const [turn, unit] = await tab.evaluate(async () => {
@@ -251,7 +251,7 @@ test("a hundred thousand events load at once and scroll", { skip }, async (conte
       await new Promise(requestAnimationFrame);
     }
     const scrolled = performance.now();
-    // What this computer does now, and does in some 100 ms if nothing else goes on.
+    // Calibrate against the machine's current speed. This sort takes about 100 ms on an idle machine.
     Float64Array.from({ length: 1_000_000 }, (_, i) => (i * 7919) % 1_000_003).sort();
     return [(scrolled - start) / 20, performance.now() - scrolled];
   });

@@ -1,4 +1,4 @@
-// What the page computes, without a browser.
+// Tests of the viewer's model that need no browser.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -17,7 +17,7 @@ import { wall } from "../src/splits.ts";
 import { sentence, sides } from "../src/words.ts";
 import { type Line, data } from "./pack.ts";
 
-/** n0 tells n1, which tells n2; n3 does something of its own. */
+/** n0 sends to n1, which forwards to n2. n3 handles an unrelated request. */
 const STORY: Line[] = [
   { id: 1, cause: null, t: 0, node: 0, kind: "request", text: "hello" },
   { id: 2, cause: 1, t: 0, node: 0, kind: "send", msg: 1, to: 1, text: "Data" },
@@ -30,8 +30,8 @@ const run = (lines: Line[]) => new Run(unpack(data({}, lines)));
 const lit = (events: Uint8Array) => [...events.keys()].filter((event) => events[event] !== 0);
 const all = (run: Run) => new Uint8Array(run.count).fill(1);
 
-/** The snapshot is what the Rust side writes; it checks it in a test of its own. */
-test("reads what the command packs", () => {
+/** The Rust code generates this snapshot and verifies it in its own test. */
+test("decodes the data that the CLI embeds", () => {
   const snapshot = readFileSync(new URL("../../tests/snapshots/view__a_run_is_packed_so_that_nothing_in_it_is_markup.snap", import.meta.url), "utf8");
   const run = new Run(unpack(inflateSync(Buffer.from(snapshot.trim().split("\n").at(-1) as string, "base64"))));
   assert.equal(run.result.seed, "18446744073709551615");
@@ -40,11 +40,11 @@ test("reads what the command packs", () => {
   assert.deepEqual([...run.cause], [NONE, 0, 0, 2, 0, 1, NONE, NONE, 4]);
   const hostile = "</script><img src=x onerror=alert(1)>";
   assert.deepEqual([0, 3, 4, 5, 6, 7].map((event) => sentence(run, event)), [
-    `n0 is asked for ${hostile}`,
-    `n0's message to n1 is lost on the way ${hostile} (#2)`,
-    "n0 sets a timer call (for 10 s)",
+    `n0 receives request ${hostile}`,
+    `n0's message to n1 is lost in transit ${hostile} (#2)`,
+    "n0 sets timer call (for 10 s)",
     `n1 receives from n0 ${hostile} (#1, 4 s later)`,
-    "The network is struck: partition (faults[0])",
+    "The network is affected by a fault: partition (faults[0])",
     "n1 crashes (faults[1]: crash)",
   ]);
   assert.equal(run.standing.stood("always no_creation", 0), undefined);
@@ -52,7 +52,7 @@ test("reads what the command packs", () => {
   assert.match(run.standing.state(5)?.after ?? "", /Eager/);
 });
 
-test("the past of an event is all that can have influenced it", () => {
+test("computes the causal past and future of an event", () => {
   const story = run(STORY);
   assert.deepEqual(story.chain(5), [0, 1, 3, 4, 5]);
   assert.deepEqual(lit(story.past(5)), [0, 1, 3, 4, 5]);
@@ -60,7 +60,7 @@ test("the past of an event is all that can have influenced it", () => {
   assert.deepEqual(story.effects(0), [1]);
 });
 
-test("what is not wanted is folded, and idle stretches are cut out", () => {
+test("collapses unselected events and truncates idle periods", () => {
   const story = run(STORY);
   const only = Uint8Array.from([1, 0, 0, 0, 1, 1]);
   const folded = rows(story, all(story), only, "order");
@@ -69,10 +69,10 @@ test("what is not wanted is folded, and idle stretches are cut out", () => {
   assert.deepEqual([...folded.line], [0, 1, 1, 1, 2, 3]);
   const timed = rows(story, all(story), null, "time");
   assert.deepEqual([...timed.cut], [0, 0, 0, 0, 0, 1, 0]);
-  assert.ok(timed.top[6] < 20, "900 ms take no more room than others");
+  assert.ok(timed.top[6] < 20, "the 900 ms gap is truncated");
 });
 
-test("arrows that begin above the window and end below are found", () => {
+test("finds arrows that span the entire viewport", () => {
   const lines: Line[] = [{ id: 1, cause: null, t: 0, node: 0, kind: "send", msg: 1, to: 1, text: "" }];
   for (let id = 2; id < 2000; id++) lines.push({ id, cause: null, t: id, node: 2, kind: "mark", text: "" });
   lines.push({ id: 2000, cause: 1, t: 2000, node: 1, kind: "recv", msg: 1, from: 0, text: "" });
@@ -86,7 +86,7 @@ test("hidden nodes share a lane", () => {
   assert.equal(printNodes([1, 4, 5, 6, 9, 10]), "1, 4-6, 9, 10");
 });
 
-test("a partition says who is cut from whom, and strikes what ends at its wall", () => {
+test("a partition lists its groups and drops messages at their boundary", () => {
   const split = { fault: 0, groups: [0, 0, 1, 1, null], one_way: false };
   assert.equal(sides(split), "n0, n1 | n2, n3");
   assert.equal(sides({ ...split, groups: [0, 1, 1, 1, 1], one_way: true }), "n0 ↛ n1-n4");
@@ -98,20 +98,20 @@ test("a partition says who is cut from whom, and strikes what ends at its wall",
     { id: 5, cause: null, t: 6e6, node: 0, kind: "send", msg: 2, to: 3, text: "Data" },
   ], ["faults[0]: partition at 0s"], { splits: [split] })));
   assert.deepEqual(cut.struckBy(0), [2]);
-  assert.equal(sentence(cut, 0), "The network is cut: n0, n1 | n2, n3 (faults[0], for 5 ms)");
+  assert.equal(sentence(cut, 0), "The network is partitioned: n0, n1 | n2, n3 (faults[0], for 5 ms)");
   const all = lanes(cut, [0, 1, 2, 3, 4]);
   assert.deepEqual([wall(all, split, 0, 3), wall(all, split, 3, 0)], [2, 2]);
   const few = lanes(cut, [0, 3]);
   assert.equal(wall(few, split, 0, 1), 1);
 });
 
-test("a link says what it was given, and nonsense says nothing", () => {
+test("links round-trip and invalid parameters are ignored", () => {
   const link = { event: 9, light: "why", text: "a & b=c", only: true };
   assert.deepEqual(parse(print(link)), link);
   assert.deepEqual(parse("#event=x&constructor=1&light=past&&="), { light: "past" });
 });
 
-test("a state is put together from its changes", () => {
+test("reconstructs a state from its diffs", () => {
   const states: State[] = [
     { event: 0, node: 0, steps: [[0, 0, ["a", "b", "c"]]] },
     { event: 1, node: 0, steps: [[1, 1, ["x"]], [1, 0, ["d"]]] },
@@ -120,19 +120,19 @@ test("a state is put together from its changes", () => {
   assert.deepEqual(story.standing.state(0), { before: "a\nb\nc", after: "a\nx\nc\nd" });
 });
 
-test("of two that must not be at once, both are lit", () => {
+test("highlights both nodes in a mutual exclusion violation", () => {
   const inside = STORY.concat([0, 1].map((node) => ({ id: 7 + node, cause: null, t: 1e9, node, kind: "deliver", text: "Entered" })));
   const violation = { what: "", since_event: 8, since_ns: 1e9, nodes: [0, 1], why: [] };
   const both = story(run(inside), { kind: "always", violation } as unknown as Finding);
   assert.deepEqual(both && lit(both), [6, 7]);
 });
 
-test("two states are compared line by line", () => {
+test("diffs two states line by line", () => {
   const signs = compare("a\nb\nc\nd", "a\nx\nc\nd\ne").map(({ sign, text }) => sign + text);
   assert.deepEqual(signs, [" a", "-b", "+x", " c", " d", "+e"]);
 });
 
-/** As Rust prints a bank behind a link, with a map whose keys are values. */
+/** Rust `Debug` output of a bank on top of a link, including a map with structured keys. */
 const STATE = `Stack {
     upper: Byzantine {
         honest: Bank {
@@ -158,7 +158,7 @@ const STATE = `Stack {
     ),
 }`;
 
-test("a state becomes an outline, and only what changes is left of it", () => {
+test("outlines a state and extracts its changes", () => {
   const before = outline(STATE);
   assert.equal(before, "Bank\n  balances: {\"ann\": 10}\n  clients: {n1: {below: 1}}\n  last: None");
   const changed = changes(compare(before, outline(STATE.replace("10,", "20,"))));

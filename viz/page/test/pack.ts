@@ -1,4 +1,4 @@
-// Pages for tests, as the command writes them: from events as `stormglass trace --format jsonl` prints them.
+// Builds test pages in the CLI's format, from events in the format of `stormglass trace --format jsonl`.
 
 import { readFileSync } from "node:fs";
 import { deflateSync } from "node:zlib";
@@ -25,7 +25,7 @@ const KINDS = [
   "arm", "disarm", "timer", "persist", "mark",
 ];
 
-/** The bytes of a run, before they are compressed. */
+/** Returns the uncompressed bytes of a run. */
 export function data(result: Partial<Result>, lines: Line[], faults: string[] = [], more: Partial<About> = {}): Buffer {
   const texts = new Map<string, number>();
   const fates: string[] = [];
@@ -56,7 +56,7 @@ export function data(result: Partial<Result>, lines: Line[], faults: string[] = 
   return Buffer.concat([length, document, ...columns.map((column) => Buffer.from(Float64Array.from(column).buffer))]);
 }
 
-/** A page with these runs. */
+/** Returns the viewer's HTML with these runs embedded. */
 export function page(...runs: Buffer[]): string {
   const template = readFileSync(new URL("../../assets/run.html", import.meta.url), "utf8");
   const element = (run: Buffer) => `<script class="run" type="application/octet-stream">${deflateSync(run).toString("base64")}</script>\n`;

@@ -1,31 +1,31 @@
-//! What surrounds the data: title, axes with their ticks and words, notes.
+//! Layout of everything around the data: title, axes, tick labels and notes.
 
 use plotters::prelude::{
     ChartBuilder, Color, IntoDrawingArea, IntoFont, PathElement, ShapeStyle, TRANSPARENT, TextStyle,
 };
 use plotters::style::text_anchor::{HPos, Pos, VPos};
 
-use crate::backend::{Backend, Coord, Painter, units};
+use crate::backend::{Backend, Coord, Painter, to_backend_units};
 use crate::chart::Chart;
 use crate::font;
-use crate::theme::Ink;
+use crate::theme::ColorRole;
 
-use super::ruler::{Ruler, Tick};
-use super::{Drawn, Plot, Root};
+use super::axis_mapping::{AxisMapping, Tick};
+use super::{DrawResult, Plot, Root};
 
-/// Sizes of letters, in pixels.
-pub(crate) const TITLE: f64 = 16.0;
-pub(crate) const WORDS: f64 = 12.0;
-pub(crate) const NUMBERS: f64 = 11.0;
+/// Font sizes in pixels.
+pub(crate) const TITLE_SIZE: f64 = 16.0;
+pub(crate) const LABEL_SIZE: f64 = 12.0;
+pub(crate) const TICK_LABEL_SIZE: f64 = 11.0;
 
-/// What stays free at the edges of a picture.
+/// The outer margin of the image.
 pub(crate) const MARGIN: f64 = 16.0;
-/// From one line of small text to the next.
+/// The line height of small text.
 pub(crate) const LINE: f64 = 17.0;
-/// What numbers and words of the horizontal axis take.
-pub(crate) const UNDER: f64 = 40.0;
-/// The plot is never lower than this; the picture grows instead.
-const LEAST_HEIGHT: f64 = 180.0;
+/// The height of the horizontal axis's tick labels and title.
+pub(crate) const X_AXIS_HEIGHT: f64 = 40.0;
+/// The minimum plot height. The image grows to maintain it.
+const MIN_PLOT_HEIGHT: f64 = 180.0;
 
 /// The rectangle in which data are drawn.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -36,68 +36,68 @@ pub(crate) struct Frame {
     pub(crate) bottom: f64,
 }
 
-/// What has to find room around the plot.
-pub(crate) struct Around {
-    /// Words above the plot, over the vertical axis.
+/// The text and space to lay out around the plot.
+pub(crate) struct Surroundings {
+    /// The vertical axis title, drawn above the plot.
     pub(crate) y_title: String,
-    /// The width of the widest number on the vertical axis.
+    /// The width of the widest tick label on the vertical axis.
     pub(crate) left: f64,
-    /// Room to the right: a legend, a scale bar.
+    /// The width to reserve on the right for a legend or color bar.
     pub(crate) right: f64,
-    /// The height of what is there; it may reach down beside the words of the horizontal axis.
+    /// The height of the content on the right. It may extend alongside the horizontal axis title.
     pub(crate) height: f64,
-    /// Room below the words of the horizontal axis: a legend.
+    /// The height to reserve for a legend below the horizontal axis title.
     pub(crate) below: f64,
-    /// Sentences at the bottom.
+    /// Notes at the bottom of the image.
     pub(crate) notes: Vec<String>,
 }
 
-/// A picture with title and notes, and the frame that is left for the plot.
+/// Draws the background, title and notes. Returns the drawing area and the remaining frame for the plot.
 pub(crate) fn begin<'a, P: Painter>(
     chart: &Chart,
-    around: &Around,
+    around: &Surroundings,
     painter: &'a mut P,
-) -> Drawn<(Root<'a, P>, Frame)> {
+) -> DrawResult<(Root<'a, P>, Frame)> {
     let width = f64::from(chart.size.0.max(240));
     let inner = width - 2.0 * MARGIN;
     let mut lines = Vec::new();
     let mut y = MARGIN;
-    for line in font::wrap(&chart.title, TITLE, inner) {
-        lines.push((y + 10.0, TITLE, Ink::Text, line));
+    for line in font::wrap(&chart.title, TITLE_SIZE, inner) {
+        lines.push((y + 10.0, TITLE_SIZE, ColorRole::Text, line));
         y += 20.0;
     }
-    for line in font::wrap(&chart.subtitle, WORDS, inner) {
-        lines.push((y + 8.0, WORDS, Ink::Muted, line));
+    for line in font::wrap(&chart.subtitle, LABEL_SIZE, inner) {
+        lines.push((y + 8.0, LABEL_SIZE, ColorRole::Muted, line));
         y += LINE;
     }
     y += 8.0;
     if !around.y_title.is_empty() {
-        lines.push((y + 8.0, WORDS, Ink::Text, around.y_title.clone()));
+        lines.push((y + 8.0, LABEL_SIZE, ColorRole::Text, around.y_title.clone()));
         y += LINE;
     }
     let top = y + 7.0;
     let notes: Vec<String> = around
         .notes
         .iter()
-        .flat_map(|note| font::wrap(note, NUMBERS, inner))
+        .flat_map(|note| font::wrap(note, TICK_LABEL_SIZE, inner))
         .collect();
     let notes_height = match notes.len() {
         0 => 0.0,
-        lines => 6.0 + crate::chart::float(lines) * 15.0,
+        lines => 6.0 + crate::chart::to_f64(lines) * 15.0,
     };
-    let under = UNDER + around.below + notes_height + MARGIN;
-    let least = LEAST_HEIGHT.max(around.height - UNDER);
+    let under = X_AXIS_HEIGHT + around.below + notes_height + MARGIN;
+    let least = MIN_PLOT_HEIGHT.max(around.height - X_AXIS_HEIGHT);
     let bottom = (f64::from(chart.size.1) - under).max(top + least);
-    let mut y = bottom + UNDER + around.below + 6.0;
+    let mut y = bottom + X_AXIS_HEIGHT + around.below + 6.0;
     for line in notes {
-        lines.push((y + 7.0, NUMBERS, Ink::Muted, line));
+        lines.push((y + 7.0, TICK_LABEL_SIZE, ColorRole::Muted, line));
         y += 15.0;
     }
 
     let root = Backend::new(painter, (width, bottom + under)).into_drawing_area();
-    root.fill(&Ink::Paper)?;
-    for (y, size, ink, line) in lines {
-        write(&root, (MARGIN, y), HPos::Left, size, ink, &line)?;
+    root.fill(&ColorRole::Background)?;
+    for (y, size, role, line) in lines {
+        write(&root, (MARGIN, y), HPos::Left, size, role, &line)?;
     }
     let frame = Frame {
         left: MARGIN + around.left + 10.0,
@@ -108,69 +108,70 @@ pub(crate) fn begin<'a, P: Painter>(
     Ok((root, frame))
 }
 
-/// The width of the widest label.
+/// Returns the width of the widest label.
 pub(crate) fn widest(ticks: &[Tick]) -> f64 {
-    let widths = ticks.iter().map(|tick| font::width(&tick.label, NUMBERS));
+    let widths = ticks
+        .iter()
+        .map(|tick| font::width(&tick.label, TICK_LABEL_SIZE));
     widths.fold(0.0, f64::max)
 }
 
-/// Letters for plotters.
-pub(crate) fn letters(size: f64, ink: Ink) -> TextStyle<'static> {
-    ("DejaVu Sans", size * 100.0).into_font().color(&ink)
+/// Returns a plotters text style.
+pub(crate) fn text_style(size: f64, role: ColorRole) -> TextStyle<'static> {
+    ("DejaVu Sans", size * 100.0).into_font().color(&role)
 }
 
-/// A line for plotters.
-pub(crate) fn stroke(width: f64, ink: Ink) -> ShapeStyle {
-    ink.stroke_width(units(width).unsigned_abs())
+/// Returns a plotters line style.
+pub(crate) fn stroke(width: f64, role: ColorRole) -> ShapeStyle {
+    role.stroke_width(to_backend_units(width).unsigned_abs())
 }
 
-/// Writes words at a place of the picture; half of them are above it.
+/// Draws text, vertically centered on the given position.
 pub(crate) fn write<P: Painter>(
     root: &Root<P>,
     (x, y): Coord,
     side: HPos,
     size: f64,
-    ink: Ink,
+    role: ColorRole,
     text: &str,
-) -> Drawn {
-    let style = letters(size, ink).pos(Pos::new(side, VPos::Center));
-    root.draw_text(text, &style, (units(x), units(y)))
+) -> DrawResult {
+    let style = text_style(size, role).pos(Pos::new(side, VPos::Center));
+    root.draw_text(text, &style, (to_backend_units(x), to_backend_units(y)))
 }
 
-/// A plot in the frame, with room for labels to its left, to its right and below it. Labels that would touch are left
-/// out.
+/// Creates a plot in `frame`, with space for labels on the left, right and bottom. Omits overlapping labels.
 pub(crate) fn plot<'a, P: Painter>(
     root: &Root<'a, P>,
     frame: &Frame,
     (left, right, below): (f64, f64, f64),
-    (mut x, mut y): (Ruler, Ruler),
-) -> Drawn<Plot<'a, P>> {
-    let extent = |label: &str| font::width(label, NUMBERS);
-    x.thin(frame.right - frame.left, extent, 6.0);
-    y.thin(frame.bottom - frame.top, |_| NUMBERS, 3.0);
+    (mut x, mut y): (AxisMapping, AxisMapping),
+) -> DrawResult<Plot<'a, P>> {
+    let extent = |label: &str| font::width(label, TICK_LABEL_SIZE);
+    x.remove_overlapping_labels(frame.right - frame.left, extent, 6.0);
+    y.remove_overlapping_labels(frame.bottom - frame.top, |_| TICK_LABEL_SIZE, 3.0);
     let (width, height) = root.dim_in_pixel();
-    let rest = |whole: u32, edge: f64| whole.saturating_sub(units(edge).unsigned_abs());
+    let rest = |whole: u32, edge: f64| whole.saturating_sub(to_backend_units(edge).unsigned_abs());
     ChartBuilder::on(root)
-        .margin_top(units(frame.top))
-        .margin_left(units(frame.left - left))
-        .y_label_area_size(units(left))
+        .margin_top(to_backend_units(frame.top))
+        .margin_left(to_backend_units(frame.left - left))
+        .y_label_area_size(to_backend_units(left))
         .margin_right(rest(width, frame.right + right))
-        .right_y_label_area_size(units(right))
+        .right_y_label_area_size(to_backend_units(right))
         .margin_bottom(rest(height, frame.bottom + below))
-        .x_label_area_size(units(below))
+        .x_label_area_size(to_backend_units(below))
         .build_cartesian_2d(x, y)
 }
 
-/// Labels and words of the axes of a plot, in the room that it has for them; with lines for series.
-pub(crate) fn axes<P: Painter>(plot: &mut Plot<P>, has_grid: bool, has_lines: bool) -> Drawn {
+/// Draws the tick labels and axis title, and optionally the grid and axis lines.
+pub(crate) fn axes<P: Painter>(plot: &mut Plot<P>, has_grid: bool, has_lines: bool) -> DrawResult {
     let words = plot.as_coord_spec().x_spec().title.clone();
-    let axis = stroke(1.0, Ink::Frame);
+    let axis = stroke(1.0, ColorRole::Frame);
     let mut mesh = plot.configure_mesh();
-    mesh.bold_line_style(stroke(1.0, Ink::Grid))
+    mesh.bold_line_style(stroke(1.0, ColorRole::Grid))
         .axis_style(if has_lines { axis } else { TRANSPARENT.into() })
-        .set_all_tick_mark_size(units(4.0))
-        .label_style(letters(NUMBERS, Ink::Muted))
-        .axis_desc_style(letters(WORDS, Ink::Text))
+        .set_all_tick_mark_size(to_backend_units(4.0))
+        .label_style(text_style(TICK_LABEL_SIZE, ColorRole::Muted))
+        .axis_desc_style(text_style(LABEL_SIZE, ColorRole::Text))
         .x_desc(words);
     if !has_grid {
         mesh.disable_mesh();
@@ -178,17 +179,17 @@ pub(crate) fn axes<P: Painter>(plot: &mut Plot<P>, has_grid: bool, has_lines: bo
     mesh.draw()
 }
 
-/// Small ticks at the left and at the bottom, where there are no labels.
-pub(crate) fn small_ticks<P: Painter>(root: &Root<P>, plot: &Plot<P>) -> Drawn {
+/// Draws the minor ticks on the left and bottom axes.
+pub(crate) fn draw_minor_ticks<P: Painter>(root: &Root<P>, plot: &Plot<P>) -> DrawResult {
     const LENGTH: i32 = 250;
     let (x, y) = (plot.as_coord_spec().x_spec(), plot.as_coord_spec().y_spec());
-    let corner = (x.within(f64::MIN), y.within(f64::MIN));
-    let below = x.small_ticks().map(|x| ((x, corner.1), (0, LENGTH)));
-    let left = y.small_ticks().map(|y| ((corner.0, y), (-LENGTH, 0)));
-    for (place, (right, down)) in below.chain(left) {
-        let (x, y) = plot.backend_coord(&place);
+    let corner = (x.clamp_to_range(f64::MIN), y.clamp_to_range(f64::MIN));
+    let below = x.minor_ticks().map(|x| ((x, corner.1), (0, LENGTH)));
+    let left = y.minor_ticks().map(|y| ((corner.0, y), (-LENGTH, 0)));
+    for (position, (right, down)) in below.chain(left) {
+        let (x, y) = plot.backend_coord(&position);
         let ends = [(x, y), (x + right, y + down)];
-        root.draw(&PathElement::new(ends, stroke(1.0, Ink::Frame)))?;
+        root.draw(&PathElement::new(ends, stroke(1.0, ColorRole::Frame)))?;
     }
     Ok(())
 }

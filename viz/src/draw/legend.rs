@@ -1,22 +1,22 @@
-//! The legend: beside the plot, or below it if its words are long. It never covers data.
+//! The legend. It is placed beside the plot, or below it if the labels are long, and never covers data.
 
 use plotters::element::{Drawable, PointCollection};
 use plotters::prelude::{Color, IntoDynElement, PathElement, ShapeStyle};
 use plotters::style::text_anchor::HPos;
 use plotters_backend::{BackendCoord, DrawingBackend, DrawingErrorKind};
 
-use crate::backend::{Coord, Dash, Dashed, Painter, units};
-use crate::chart::{Curve, Series, Shape, float};
+use crate::backend::{Coord, Dash, Dashed, Painter, to_backend_units};
+use crate::chart::{Curve, Series, Shape, to_f64};
 use crate::font;
-use crate::theme::{Ink, SERIES};
+use crate::theme::{ColorRole, SERIES_COLORS};
 
-use super::frame::{self, Frame, LINE, MARGIN, UNDER, WORDS};
-use super::{Drawn, Root};
+use super::frame::{self, Frame, LABEL_SIZE, LINE, MARGIN, X_AXIS_HEIGHT};
+use super::{DrawResult, Root};
 
-/// Theory is dashed, what was fitted is dotted.
+/// Theoretical curves are dashed, and fitted curves are dotted.
 pub(crate) const THEORY: Dash = &[7.0, 4.0];
 pub(crate) const FIT: Dash = &[1.5, 3.0];
-/// Lines without markers differ by their dashes too.
+/// Dash patterns that distinguish series without markers.
 const DASHES: [Dash; 5] = [
     &[],
     &[9.0, 3.0],
@@ -29,18 +29,18 @@ const GAP: f64 = 8.0;
 
 /// One line of the legend.
 struct Entry {
-    words: String,
-    sign: Sign,
+    label: String,
+    swatch: Swatch,
 }
 
-enum Sign {
+enum Swatch {
     Series(usize, Shape, bool),
-    Line(Ink, Dash),
-    /// The words of the entry before it go on.
+    Line(ColorRole, Dash),
+    /// A continuation line of the previous entry.
     None,
 }
 
-/// A legend that knows where it goes.
+/// A legend with its computed layout.
 pub(crate) struct Legend {
     entries: Vec<Entry>,
     beside: bool,
@@ -50,15 +50,17 @@ pub(crate) struct Legend {
 }
 
 impl Legend {
-    /// The legend of a picture of such a width.
+    /// Lays out the legend for an image of the given width.
     pub(crate) fn of(all: &[Series], picture_width: f64) -> Legend {
         let inner = picture_width - 2.0 * MARGIN;
         let entries = wrapped(entries(all), inner - SAMPLE - GAP);
-        let widths = entries.iter().map(|entry| font::width(&entry.words, WORDS));
+        let widths = entries
+            .iter()
+            .map(|entry| font::width(&entry.label, LABEL_SIZE));
         let width = SAMPLE + GAP + widths.fold(0.0, f64::max);
         let beside = width <= picture_width * 0.3;
         let mut columns = 1;
-        while float(columns + 1) * (width + 2.0 * GAP) <= inner + 2.0 * GAP {
+        while to_f64(columns + 1) * (width + 2.0 * GAP) <= inner + 2.0 * GAP {
             columns += 1;
         }
         Legend {
@@ -69,7 +71,7 @@ impl Legend {
         }
     }
 
-    /// The room that it needs to the right of the plot.
+    /// Returns the width needed to the right of the plot.
     pub(crate) fn right(&self) -> f64 {
         if self.beside && !self.entries.is_empty() {
             self.width + 2.0 * GAP
@@ -78,74 +80,87 @@ impl Legend {
         }
     }
 
-    /// How high it is beside the plot.
+    /// Returns the height if the legend is beside the plot, and 0 otherwise.
     pub(crate) fn height(&self) -> f64 {
         if self.beside {
-            float(self.entries.len()) * LINE
+            to_f64(self.entries.len()) * LINE
         } else {
             0.0
         }
     }
 
-    /// The room that it needs below the plot.
+    /// Returns the height needed below the plot.
     pub(crate) fn below(&self) -> f64 {
         if self.beside || self.entries.is_empty() {
             return 0.0;
         }
-        float(self.entries.len().div_ceil(self.columns)) * LINE + GAP
+        to_f64(self.entries.len().div_ceil(self.columns)) * LINE + GAP
     }
 
-    pub(crate) fn draw<P: Painter>(&self, root: &Root<P>, frame: &Frame) -> Drawn {
+    pub(crate) fn draw<P: Painter>(&self, root: &Root<P>, frame: &Frame) -> DrawResult {
         for (index, entry) in self.entries.iter().enumerate() {
             let (x, y) = if self.beside {
                 (
                     frame.right + 2.0 * GAP,
-                    frame.top + 8.0 + float(index) * LINE,
+                    frame.top + 8.0 + to_f64(index) * LINE,
                 )
             } else {
                 let (row, column) = (index / self.columns, index % self.columns);
-                let x = MARGIN + float(column) * (self.width + 2.0 * GAP);
-                (x, frame.bottom + UNDER + GAP + float(row) * LINE + 6.0)
+                let x = MARGIN + to_f64(column) * (self.width + 2.0 * GAP);
+                (
+                    x,
+                    frame.bottom + X_AXIS_HEIGHT + GAP + to_f64(row) * LINE + 6.0,
+                )
             };
             let line = |style: ShapeStyle, dash| {
-                let ends = [(units(x), units(y)), (units(x + SAMPLE), units(y))];
+                let ends = [
+                    (to_backend_units(x), to_backend_units(y)),
+                    (to_backend_units(x + SAMPLE), to_backend_units(y)),
+                ];
                 root.draw(&Dashed(PathElement::new(ends, style).into_dyn(), dash))
             };
-            match entry.sign {
-                Sign::Series(series, shape, joined) => {
+            match entry.swatch {
+                Swatch::Series(series, shape, joined) => {
                     let (style, dash) = stroke(series, shape);
                     if joined {
                         line(style, dash)?;
                     }
                     if has_markers(shape) {
-                        let at = (units(x + SAMPLE / 2.0), units(y));
+                        let at = (to_backend_units(x + SAMPLE / 2.0), to_backend_units(y));
                         root.draw(&Marker { series, at })?;
                     }
                 }
-                Sign::Line(ink, dash) => line(frame::stroke(1.5, ink), dash)?,
-                Sign::None => {}
+                Swatch::Line(ink, dash) => line(frame::stroke(1.5, ink), dash)?,
+                Swatch::None => {}
             }
             let place = (x + SAMPLE + GAP, y);
-            frame::write(root, place, HPos::Left, WORDS, Ink::Text, &entry.words)?;
+            frame::write(
+                root,
+                place,
+                HPos::Left,
+                LABEL_SIZE,
+                ColorRole::Text,
+                &entry.label,
+            )?;
         }
         Ok(())
     }
 }
 
-/// Words that are wider than the picture go on in an entry without a sign; there is one column then.
+/// Wraps labels wider than `limit` into continuation entries. The legend then has a single column.
 fn wrapped(entries: Vec<Entry>, limit: f64) -> Vec<Entry> {
     let mut all = Vec::new();
     for entry in entries {
-        let mut sign = entry.sign;
-        for words in font::wrap(&entry.words, WORDS, limit) {
-            let sign = std::mem::replace(&mut sign, Sign::None);
-            all.push(Entry { words, sign });
+        let mut swatch = entry.swatch;
+        for label in font::wrap(&entry.label, LABEL_SIZE, limit) {
+            let swatch = std::mem::replace(&mut swatch, Swatch::None);
+            all.push(Entry { label, swatch });
         }
     }
     all
 }
 
-/// A curve that says the same of several series is explained once.
+/// Builds the entries. A curve label shared by several series appears only once.
 fn entries(all: &[Series]) -> Vec<Entry> {
     let shared_theory = shared(all, |series| series.theory.as_ref());
     let shared_fit = shared(all, |series| series.fit.as_ref());
@@ -153,8 +168,8 @@ fn entries(all: &[Series]) -> Vec<Entry> {
     for (index, series) in all.iter().enumerate() {
         if !series.name.is_empty() {
             entries.push(Entry {
-                words: series.name.clone(),
-                sign: Sign::Series(index, series.shape, is_joined(series)),
+                label: series.name.clone(),
+                swatch: Swatch::Series(index, series.shape, is_joined(series)),
             });
         }
         let own = [
@@ -164,23 +179,23 @@ fn entries(all: &[Series]) -> Vec<Entry> {
         for (curve, shared, dash) in own {
             if let (Some(curve), None) = (curve, shared) {
                 entries.push(Entry {
-                    words: curve.label.clone(),
-                    sign: Sign::Line(Ink::Series(index), dash),
+                    label: curve.label.clone(),
+                    swatch: Swatch::Line(ColorRole::Series(index), dash),
                 });
             }
         }
     }
-    for (words, dash) in [(shared_theory, THEORY), (shared_fit, FIT)] {
-        entries.extend(words.map(|words| Entry {
-            words,
-            sign: Sign::Line(Ink::Muted, dash),
+    for (label, dash) in [(shared_theory, THEORY), (shared_fit, FIT)] {
+        entries.extend(label.map(|label| Entry {
+            label,
+            swatch: Swatch::Line(ColorRole::Muted, dash),
         }));
     }
-    entries.retain(|entry| !entry.words.is_empty());
+    entries.retain(|entry| !entry.label.is_empty());
     entries
 }
 
-/// The label that all curves of a kind have, if there are at least two.
+/// Returns the label shared by all curves of one kind, if there are at least two.
 fn shared<'a>(
     all: &'a [Series],
     curve: impl Fn(&'a Series) -> Option<&'a Curve>,
@@ -194,9 +209,9 @@ fn shared<'a>(
     (labels.len() > 1 && all_equal).then(|| labels[0].to_owned())
 }
 
-/// Style and dash of the line of a series.
+/// Returns the line style and dash pattern of a series.
 pub(crate) fn stroke(series: usize, shape: Shape) -> (ShapeStyle, Dash) {
-    let ink = Ink::Series(series);
+    let ink = ColorRole::Series(series);
     if has_markers(shape) {
         (frame::stroke(1.75, ink), &[])
     } else {
@@ -204,8 +219,8 @@ pub(crate) fn stroke(series: usize, shape: Shape) -> (ShapeStyle, Dash) {
     }
 }
 
-/// Whether a line joins the points. Where theory or a fit has a line, markers on it show how well it fits; a second
-/// line in the same colour would hide it.
+/// Returns whether a line connects the points. It is omitted if there is a theoretical or fitted curve, which a second
+/// line of the same color would hide.
 pub(crate) fn is_joined(series: &Series) -> bool {
     match series.shape {
         Shape::Points => false,
@@ -218,7 +233,7 @@ pub(crate) fn has_markers(shape: Shape) -> bool {
     matches!(shape, Shape::Line | Shape::Points)
 }
 
-/// The marker of a series: eight forms and seven colours make 56 pairs.
+/// The marker of a series. Eight shapes and seven colors give 56 combinations.
 pub(crate) struct Marker<C> {
     pub(crate) series: usize,
     pub(crate) at: C,
@@ -240,15 +255,15 @@ impl<C, B: DrawingBackend> Drawable<B> for Marker<C> {
         backend: &mut B,
         _: (u32, u32),
     ) -> Result<(), DrawingErrorKind<B::ErrorType>> {
-        let style = Ink::Series(self.series).filled();
+        let style = ColorRole::Series(self.series).filled();
         for (x, y) in places {
-            let corners = form(self.series);
+            let corners = marker_shape(self.series);
             if corners.is_empty() {
                 backend.draw_circle((x, y), 400, &style, true)?;
             } else {
-                let corners = corners
-                    .iter()
-                    .map(|(right, down)| (x + units(*right), y + units(*down)));
+                let corners = corners.iter().map(|(right, down)| {
+                    (x + to_backend_units(*right), y + to_backend_units(*down))
+                });
                 backend.fill_polygon(corners, &style)?;
             }
         }
@@ -256,10 +271,10 @@ impl<C, B: DrawingBackend> Drawable<B> for Marker<C> {
     }
 }
 
-/// The corners of a marker around its place; none for a disc.
-fn form(series: usize) -> &'static [Coord] {
-    const FORMS: usize = SERIES + 1;
-    match series % FORMS {
+/// Returns a marker's vertices relative to its center, or an empty slice for a circle.
+fn marker_shape(series: usize) -> &'static [Coord] {
+    const SHAPES: usize = SERIES_COLORS + 1;
+    match series % SHAPES {
         0 => &[],
         1 => &[(-3.6, -3.6), (3.6, -3.6), (3.6, 3.6), (-3.6, 3.6)],
         2 => &[(0.0, -5.0), (4.6, 3.2), (-4.6, 3.2)],

@@ -1,9 +1,9 @@
-//! From a chart to strokes of a painter: what goes where. Plotters draws.
+//! Lays out a chart and draws it on a painter, using plotters.
 
+mod axis_mapping;
 mod frame;
-mod heat;
+mod heat_map;
 mod legend;
-mod ruler;
 mod series;
 #[cfg(test)]
 mod tests;
@@ -16,19 +16,19 @@ use plotters::prelude::{Cartesian2d, ChartContext, DrawingArea, DrawingAreaError
 use crate::backend::{Backend, Painter};
 use crate::chart::{Body, Chart};
 
-use ruler::Ruler;
+use axis_mapping::AxisMapping;
 
-/// The whole picture.
+/// The drawing area of the whole image.
 type Root<'a, P> = DrawingArea<Backend<'a, P>, Shift>;
-/// The part of it in which data are drawn.
-type Plot<'a, P> = ChartContext<'a, Backend<'a, P>, Cartesian2d<Ruler, Ruler>>;
-type Drawn<T = ()> = Result<T, DrawingAreaErrorKind<Infallible>>;
+/// The plot area, which contains the data.
+type Plot<'a, P> = ChartContext<'a, Backend<'a, P>, Cartesian2d<AxisMapping, AxisMapping>>;
+type DrawResult<T = ()> = Result<T, DrawingAreaErrorKind<Infallible>>;
 
 /// Draws a chart.
 pub(crate) fn draw<P: Painter>(chart: &Chart, painter: &mut P) {
     let drawn = match &chart.body {
         Body::Series(all) => series::draw(chart, all, painter),
-        Body::Heat(heat) => heat::draw(chart, heat, painter),
+        Body::HeatMap(heat) => heat_map::draw(chart, heat, painter),
     };
-    drawn.expect("a painter takes everything");
+    drawn.expect("painters are infallible");
 }

@@ -1,4 +1,4 @@
-//! Every text of every picture has a place of its own.
+//! Layout tests: text must not overlap or extend beyond the image.
 
 use viz::{Axis, Chart, Point, Series, Shape};
 
@@ -6,37 +6,37 @@ use plotters::style::text_anchor::HPos;
 
 use crate::backend::{Coord, Dash, Painter};
 use crate::font;
-use crate::theme::Ink;
+use crate::theme::ColorRole;
 
 #[path = "../../examples/gallery/charts.rs"]
 mod charts;
 
-/// Left, top, right and bottom of a text.
+/// The bounding box (left, top, right, bottom) and content of a label.
 struct Text(f64, f64, f64, f64, String);
 
-/// Reads and does not paint.
+/// A painter that records calls instead of drawing.
 #[derive(Default)]
-struct Reader {
+struct RecordingPainter {
     size: Coord,
     texts: Vec<Text>,
-    /// How many lines of series there are.
+    /// The number of series lines drawn.
     series: usize,
 }
 
-impl Painter for Reader {
+impl Painter for RecordingPainter {
     fn begin(&mut self, size: Coord) {
         self.size = size;
     }
 
-    fn line(&mut self, _: &[Coord], ink: Ink, _: f64, _: Dash) {
-        self.series += usize::from(matches!(ink, Ink::Series(_)));
+    fn line(&mut self, _: &[Coord], ink: ColorRole, _: f64, _: Dash) {
+        self.series += usize::from(matches!(ink, ColorRole::Series(_)));
     }
 
-    fn area(&mut self, _: &[Coord], _: Ink, _: f64) {}
+    fn polygon(&mut self, _: &[Coord], _: ColorRole, _: f64) {}
 
-    fn disc(&mut self, _: Coord, _: f64, _: Ink) {}
+    fn circle(&mut self, _: Coord, _: f64, _: ColorRole) {}
 
-    fn text(&mut self, (x, y): Coord, anchor: HPos, size: f64, _: Ink, text: &str) {
+    fn text(&mut self, (x, y): Coord, anchor: HPos, size: f64, _: ColorRole, text: &str) {
         let width = font::width(text, size);
         let left = match anchor {
             HPos::Left => x,
@@ -49,51 +49,51 @@ impl Painter for Reader {
     }
 }
 
-/// A legend, a long title and many notes take room of their own: nothing leaves the picture, no texts overlap.
+/// Legends, long titles and notes get enough space.
 #[test]
-fn texts_neither_overlap_nor_leave_the_picture() {
+fn labels_do_not_overlap_or_overflow() {
     let mut all = charts::all();
     all.push(("crowded", crowded()));
     all.push((
         "nothing",
-        Chart::of_series("", Axis::log("x"), Axis::linear("y"), Vec::new()),
+        Chart::from_series("", Axis::log("x"), Axis::linear("y"), Vec::new()),
     ));
     for (name, chart) in all {
-        let mut reader = Reader::default();
-        super::draw(&chart, &mut reader);
-        let (width, height) = reader.size;
-        for (index, Text(left, top, right, bottom, text)) in reader.texts.iter().enumerate() {
+        let mut recorder = RecordingPainter::default();
+        super::draw(&chart, &mut recorder);
+        let (width, height) = recorder.size;
+        for (index, Text(left, top, right, bottom, text)) in recorder.texts.iter().enumerate() {
             let inside = *left >= 0.0 && *right <= width && *top >= 0.0 && *bottom <= height;
-            assert!(inside, "{name}: `{text}` leaves the picture");
+            assert!(inside, "{name}: `{text}` extends beyond the image");
             for Text(other_left, other_top, other_right, other_bottom, other) in
-                &reader.texts[..index]
+                &recorder.texts[..index]
             {
                 let apart = left > other_right
                     || right < other_left
                     || top > other_bottom
                     || bottom < other_top;
-                assert!(apart, "{name}: `{text}` lies over `{other}`");
+                assert!(apart, "{name}: `{text}` overlaps `{other}`");
             }
         }
     }
 }
 
-/// No line leads over a gap, and a value alone is seen.
+/// Lines do not cross gaps, and isolated values are visible.
 #[test]
 fn a_curve_has_gaps_where_nothing_was_measured() {
     let values = [1.0, 2.0, f64::NAN, 3.0, f64::NAN, 2.0, 1.0];
-    let places = (0..).map(crate::chart::float);
+    let places = (0..).map(crate::chart::to_f64);
     let points = places.zip(values).map(|(x, y)| Point::exact(x, y));
     let curve = Series::new("", Shape::Curve, points.collect());
-    let chart = |series| Chart::of_series("", Axis::linear("x"), Axis::linear("y"), vec![series]);
+    let chart = |series| Chart::from_series("", Axis::linear("x"), Axis::linear("y"), vec![series]);
     let lines = |chart: &Chart| {
-        let mut reader = Reader::default();
-        super::draw(chart, &mut reader);
-        let notes = reader
+        let mut recorder = RecordingPainter::default();
+        super::draw(chart, &mut recorder);
+        let notes = recorder
             .texts
             .iter()
-            .filter(|text| text.4.contains("left out"));
-        (reader.series, notes.count())
+            .filter(|text| text.4.contains("omitted"));
+        (recorder.series, notes.count())
     };
     assert_eq!(lines(&chart(curve)), (3, 0));
 }
@@ -103,7 +103,7 @@ fn crowded() -> Chart {
     let series = (0..9_usize).map(|index| {
         let points = ns
             .iter()
-            .map(|n| Point::exact(*n, n * crate::chart::float(index + 1)));
+            .map(|n| Point::exact(*n, n * crate::chart::to_f64(index + 1)));
         let name = format!("protocol number {index} with parameters that are told at some length")
             .repeat(index / 4 + 1);
         Series::new(&name, Shape::Line, points.collect())
@@ -113,7 +113,7 @@ fn crowded() -> Chart {
     Chart {
         subtitle: "the second line is not short either: ".repeat(6),
         notes: vec!["A note follows a note. ".repeat(8); 3],
-        ..Chart::of_series(
+        ..Chart::from_series(
             title,
             Axis::linear("nodes").with_ticks(ns.clone()),
             Axis::log("messages"),

@@ -1,32 +1,32 @@
-//! From a question about results to a chart.
+//! Builds charts from sweep results.
 
 use std::collections::BTreeMap;
 
 use stats::Mean;
 
-use crate::chart::{Axis, Chart, Curve, Heat, Point, Scale, Series, Shape, Unit};
+use crate::chart::{Axis, Chart, Curve, HeatMap, Point, Scale, Series, Shape, Unit};
 
 use super::{Results, ResultsError, curves};
 
-/// What is to be shown against what.
+/// The columns and scales of a chart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ChartSpec<'a> {
-    /// The column of the horizontal axis: a parameter, or a metric of which each point has a mean.
+    /// The column for the horizontal axis: a parameter, or a metric that is averaged per point.
     pub x: &'a str,
     /// The metric.
     pub y: &'a str,
-    /// The column that tells series apart: a parameter, `protocol` or `variant`.
+    /// The column to group series by: a parameter, `protocol` or `variant`.
     pub by: Option<&'a str>,
     /// The scale of the horizontal axis.
     pub x_scale: Scale,
     /// The scale of the vertical axis.
     pub y_scale: Scale,
-    /// Fit a power of `x` to each series.
+    /// Whether to fit a power law to each series.
     pub fit: bool,
 }
 
 impl<'a> ChartSpec<'a> {
-    /// One series on linear axes, without a fit.
+    /// Creates a spec for one series on linear axes, without a fit.
     #[must_use]
     pub fn new(x: &'a str, y: &'a str) -> ChartSpec<'a> {
         ChartSpec {
@@ -39,7 +39,7 @@ impl<'a> ChartSpec<'a> {
         }
     }
 
-    /// The same question with log scales on both axes.
+    /// Uses log scales on both axes.
     #[must_use]
     pub fn log(self) -> ChartSpec<'a> {
         ChartSpec {
@@ -50,7 +50,7 @@ impl<'a> ChartSpec<'a> {
     }
 }
 
-/// The samples of one place on the horizontal axis.
+/// The samples for one point of a series.
 #[derive(Default)]
 struct Group {
     xs: Vec<f64>,
@@ -59,21 +59,21 @@ struct Group {
 }
 
 impl Results {
-    /// The means of `y` over the runs of each `x`, with 95 % confidence intervals, and what theory says.
+    /// Returns the mean of `y` for each `x`, with 95% confidence intervals and theoretical values.
     ///
     /// # Errors
-    /// If a column is missing, has a text where a number is needed, or no run has a value.
-    pub fn series(&self, ask: &ChartSpec) -> Result<Vec<Series>, ResultsError> {
-        let said = self.about.theory(ask.y);
+    /// Fails if a column is missing or not numeric, or if no run has a value.
+    pub fn series(&self, spec: &ChartSpec) -> Result<Vec<Series>, ResultsError> {
+        let theory_label = self.info.theory(spec.y);
         let mut all = Vec::new();
-        for (name, groups) in self.groups(ask)? {
+        for (name, groups) in self.groups(spec)? {
             let mut points = Vec::new();
             let mut theory = Vec::new();
             for group in groups {
                 let (Some(across), Some(up)) = (Mean::of(&group.xs), Mean::of(&group.ys)) else {
                     continue;
                 };
-                let (x, (low, high)) = (across.value, up.ends());
+                let (x, (low, high)) = (across.value, up.bounds());
                 points.push(Point {
                     x,
                     y: up.value,
@@ -84,23 +84,23 @@ impl Results {
                     theory.push((x, expected.value));
                 }
             }
-            let shape = if self.is_parameter(ask.x) || self.varied() == 1 {
+            let shape = if self.is_parameter(spec.x) || self.varied() == 1 {
                 Shape::Line
             } else {
-                // No order of the points says which follows which.
+                // The points have no natural order, so do not connect them.
                 Shape::Points
             };
-            // Beside what was published stands what was measured.
+            // Label the series to distinguish it from the theoretical curve.
             let name = match name.as_str() {
                 "" if !theory.is_empty() => "measured",
                 name => name,
             };
             let mut series = Series::new(name, shape, points);
-            if (ask.x_scale, ask.y_scale) != (Scale::Log, Scale::Log) {
-                theory = curves::bent(&theory);
+            if (spec.x_scale, spec.y_scale) != (Scale::Log, Scale::Log) {
+                theory = curves::interpolate_power_law(&theory);
             }
             if !theory.is_empty() {
-                let label = said.clone().unwrap_or_else(|| "theory".to_owned());
+                let label = theory_label.clone().unwrap_or_else(|| "theory".to_owned());
                 series.theory = Some(Curve {
                     label,
                     points: theory,
@@ -111,63 +111,66 @@ impl Results {
         Ok(all)
     }
 
-    /// A chart of [`Results::series`], with fits if they are asked for.
+    /// Returns a chart of [`Results::series`], with fits if requested.
     ///
     /// # Errors
-    /// As [`Results::series`].
-    pub fn chart(&self, ask: &ChartSpec) -> Result<Chart, ResultsError> {
-        let notes = self.averages(ask).into_iter().collect();
-        let mut chart = chart_of(self.series(ask)?, ask, self.across(ask), notes);
-        chart.title = format!("{}: {}", self.about.scenario, chart.title);
+    /// See [`Results::series`].
+    pub fn chart(&self, spec: &ChartSpec) -> Result<Chart, ResultsError> {
+        let notes = self.averaging_note(spec).into_iter().collect();
+        let mut chart = build_chart(self.series(spec)?, spec, self.x_axis(spec), notes);
+        chart.title = format!("{}: {}", self.info.scenario, chart.title);
         chart.subtitle = self.subtitle() + &chart.subtitle;
         Ok(chart)
     }
 
-    /// What a point stands for besides its runs.
-    fn averages(&self, ask: &ChartSpec) -> Option<String> {
-        let mut averaged = self.averaged_over(&[Some(ask.x), ask.by]);
-        if !self.is_parameter(ask.x) {
-            // Each point of the sweep stands alone, but for the variants.
+    /// Returns a note that lists the other parameters that each point is averaged over.
+    fn averaging_note(&self, spec: &ChartSpec) -> Option<String> {
+        let mut averaged = self.averaged_over(&[Some(spec.x), spec.by]);
+        if !self.is_parameter(spec.x) {
+            // Sweep points are plotted separately, so only variants are averaged.
             averaged.retain(|name| name == "variant");
         }
         let some = !averaged.is_empty();
         some.then(|| {
             format!(
-                "Each point is a mean over all values of {}, too.",
+                "Each point is also averaged over all values of {}.",
                 averaged.join(", ")
             )
         })
     }
 
-    /// How a metric is distributed over runs: one step function for each value of `by`.
+    /// Returns the CDF of a metric across runs, with one series per value of `by`.
     ///
     /// # Errors
-    /// As [`Results::series`].
+    /// See [`Results::series`].
     pub fn distribution(&self, metric: &str, by: Option<&str>) -> Result<Chart, ResultsError> {
         let column = self.column(metric)?;
-        let told_apart = by;
+        let grouped_by = by;
         let by = by.map(|name| self.column(name)).transpose()?;
         let mut samples: Vec<(String, Vec<f64>)> = Vec::new();
         for row in 0..self.rows.len() {
             let Some(value) = self.number(row, column)? else {
                 continue;
             };
-            entry(&mut samples, &self.name_of(row, by)).push(value);
+            entry(&mut samples, &self.series_name(row, by)).push(value);
         }
         if samples.is_empty() {
-            return Err(nothing(metric, metric));
+            return Err(no_data_error(metric, metric));
         }
         let all = samples
             .iter()
-            .map(|(name, values)| Series::distribution(name, values))
+            .map(|(name, values)| Series::cdf(name, values))
             .collect();
         let x = axis(metric, Scale::Linear);
-        let title = format!("{}: {} of a run", self.about.scenario, x.label);
-        let y = Axis::linear("runs with at most so much")
-            .with_unit(Unit::Share)
+        let title = format!("{}: {} per run", self.info.scenario, x.label);
+        let y = Axis::linear("cumulative fraction of runs")
+            .with_unit(Unit::Fraction)
             .with_range(0.0, 1.0);
-        let together = self.averaged_over(&[Some(metric), told_apart]);
-        let note = format!("Runs of all values of {} together.", together.join(", "));
+        let together = self.averaged_over(&[Some(metric), grouped_by]);
+        let note = format!(
+            "Runs are pooled across all values of {}.",
+            together.join(", ")
+        );
         Ok(Chart {
             subtitle: self.subtitle(),
             notes: if together.is_empty() {
@@ -175,15 +178,15 @@ impl Results {
             } else {
                 vec![note]
             },
-            ..Chart::of_series(&title, x, y, all)
+            ..Chart::from_series(&title, x, y, all)
         })
     }
 
-    /// The means of a metric for each pair of two parameters.
+    /// Returns a heat map of a metric's mean over two parameters.
     ///
     /// # Errors
-    /// If a column is missing, the metric is a text, or no run has a value.
-    pub fn heat(
+    /// Fails if a column is missing, the metric is not numeric, or no run has a value.
+    pub fn heat_map(
         &self,
         x: &str,
         y: &str,
@@ -198,26 +201,26 @@ impl Results {
             let Some(value) = self.number(row, column)? else {
                 continue;
             };
-            let place =
+            let position =
                 |values: &[String], cell: &String| values.iter().position(|value| value == cell);
             let cell = (
-                place(&rows, &self.rows[row][up]),
-                place(&columns, &self.rows[row][across]),
+                position(&rows, &self.rows[row][up]),
+                position(&columns, &self.rows[row][across]),
             );
             if let (Some(up), Some(across)) = cell {
                 cells.entry((up, across)).or_default().push(value);
             }
         }
         if cells.is_empty() {
-            return Err(nothing(x, metric));
+            return Err(no_data_error(x, metric));
         }
         let mean = |up, across| Some(Mean::of(cells.get(&(up, across))?)?.value);
         let values = (0..rows.len())
             .map(|up| (0..columns.len()).map(|across| mean(up, across)).collect())
             .collect();
         let value = axis(metric, scale);
-        let title = format!("{}: {}", self.about.scenario, value.label);
-        let heat = Heat {
+        let title = format!("{}: {}", self.info.scenario, value.label);
+        let heat = HeatMap {
             columns,
             rows,
             values,
@@ -225,7 +228,7 @@ impl Results {
         };
         let averaged = self.averaged_over(&[Some(x), Some(y)]);
         let note = format!(
-            "Each cell is a mean over all values of {}, too.",
+            "Each cell is also averaged over all values of {}.",
             averaged.join(", ")
         );
         Ok(Chart {
@@ -235,17 +238,17 @@ impl Results {
             } else {
                 vec![note]
             },
-            ..Chart::of_heat(&title, axis(x, Scale::Linear), axis(y, Scale::Linear), heat)
+            ..Chart::from_heat_map(&title, axis(x, Scale::Linear), axis(y, Scale::Linear), heat)
         })
     }
 
-    /// The runs by series and place, both in the order in which they first appear.
-    fn groups(&self, ask: &ChartSpec) -> Result<Vec<(String, Vec<Group>)>, ResultsError> {
-        let (x, y) = (self.column(ask.x)?, self.column(ask.y)?);
-        let by = ask.by.map(|name| self.column(name)).transpose()?;
-        let theory = self.column(&format!("theory_{}", ask.y)).ok();
-        // Runs belong together if they have the same parameter; of a metric, if they are of the same point.
-        let place = if self.is_parameter(ask.x) {
+    /// Groups the runs by series and then by point, in order of first appearance.
+    fn groups(&self, spec: &ChartSpec) -> Result<Vec<(String, Vec<Group>)>, ResultsError> {
+        let (x, y) = (self.column(spec.x)?, self.column(spec.y)?);
+        let by = spec.by.map(|name| self.column(name)).transpose()?;
+        let theory = self.column(&format!("theory_{}", spec.y)).ok();
+        // Group by value if `x` is a parameter, or by sweep point if it is a metric.
+        let position = if self.is_parameter(spec.x) {
             x
         } else {
             self.column("point")?
@@ -255,8 +258,8 @@ impl Results {
             let (Some(across), Some(up)) = (self.number(row, x)?, self.number(row, y)?) else {
                 continue;
             };
-            let series = entry(&mut all, &self.name_of(row, by));
-            let group = entry(series, &self.rows[row][place]);
+            let series = entry(&mut all, &self.series_name(row, by));
+            let group = entry(series, &self.rows[row][position]);
             group.xs.push(across);
             group.ys.push(up);
             if let Some(column) = theory {
@@ -264,7 +267,7 @@ impl Results {
             }
         }
         if all.is_empty() {
-            return Err(nothing(ask.x, ask.y));
+            return Err(no_data_error(spec.x, spec.y));
         }
         let without_keys =
             |groups: Vec<(String, Group)>| groups.into_iter().map(|(_, group)| group).collect();
@@ -274,8 +277,8 @@ impl Results {
             .collect())
     }
 
-    /// What the legend calls the series of a run.
-    fn name_of(&self, row: usize, by: Option<usize>) -> String {
+    /// Returns the legend label of a run's series.
+    fn series_name(&self, row: usize, by: Option<usize>) -> String {
         let Some(column) = by else {
             return String::new();
         };
@@ -287,30 +290,30 @@ impl Results {
         }
     }
 
-    /// The horizontal axis, and whether it is a parameter.
-    fn across(&self, ask: &ChartSpec) -> (Axis, bool) {
-        let mut axis = axis(ask.x, ask.x_scale);
-        if let Some(amounts) = self.about.amounts(ask.x) {
+    /// Returns the horizontal axis and whether it is a parameter.
+    fn x_axis(&self, spec: &ChartSpec) -> (Axis, bool) {
+        let mut axis = axis(spec.x, spec.x_scale);
+        if let Some(amounts) = self.info.amounts(spec.x) {
             axis.unit = match amounts.unit.as_str() {
                 "ns" => Unit::Nanoseconds,
                 "bytes" => Unit::Bytes,
                 unit => Unit::Named(unit.to_owned()),
             };
         }
-        (axis, self.is_parameter(ask.x))
+        (axis, self.is_parameter(spec.x))
     }
 
-    /// Parameters stand before the verdict; what was measured stands after it.
+    /// Returns whether a column is a parameter. Parameters precede the `verdict` column, and metrics follow it.
     fn is_parameter(&self, name: &str) -> bool {
-        let place = |name: &str| self.columns.iter().position(|column| column == name);
-        self.about.axes.iter().any(|axis| axis.name == name)
-            || matches!((place(name), place("verdict")), (Some(at), Some(verdict)) if at < verdict)
+        let position = |name: &str| self.columns.iter().position(|column| column == name);
+        self.info.axes.iter().any(|axis| axis.name == name)
+            || matches!((position(name), position("verdict")), (Some(at), Some(verdict)) if at < verdict)
     }
 
-    /// The parameter that was varied, if it is the only one.
+    /// Returns the varied parameter, if there is only one.
     #[must_use]
     pub fn only_axis(&self) -> Option<&str> {
-        let axes = &self.about.axes;
+        let axes = &self.info.axes;
         let mut varied = axes.iter().filter(|axis| axis.values.len() > 1);
         match (varied.next(), varied.next(), axes.as_slice()) {
             (Some(only), None, _) | (None, _, [only]) => Some(&only.name),
@@ -318,17 +321,17 @@ impl Results {
         }
     }
 
-    /// How many parameters were varied.
+    /// Returns the number of varied parameters.
     fn varied(&self) -> usize {
-        let axes = self.about.axes.iter();
+        let axes = self.info.axes.iter();
         axes.filter(|axis| axis.values.len() > 1).count()
     }
 
-    /// What else was varied, besides what a chart tells apart.
-    fn averaged_over(&self, told_apart: &[Option<&str>]) -> Vec<String> {
-        let axes = self.about.axes.iter().map(|axis| axis.name.as_str());
+    /// Returns the varied parameters that the chart does not distinguish.
+    fn averaged_over(&self, grouped_by: &[Option<&str>]) -> Vec<String> {
+        let axes = self.info.axes.iter().map(|axis| axis.name.as_str());
         axes.chain(["variant"])
-            .filter(|name| !told_apart.contains(&Some(name)))
+            .filter(|name| !grouped_by.contains(&Some(name)))
             .filter(|name| {
                 self.column(name)
                     .is_ok_and(|column| self.values(column).len() > 1)
@@ -337,7 +340,7 @@ impl Results {
             .collect()
     }
 
-    /// The different values of a column: in the order of numbers, if all are numbers, else as they first appear.
+    /// Returns the distinct values of a column, sorted if all are numeric and otherwise in order of first appearance.
     fn values(&self, column: usize) -> Vec<String> {
         let mut values: Vec<String> = Vec::new();
         for row in &self.rows {
@@ -353,26 +356,26 @@ impl Results {
     }
 
     fn subtitle(&self) -> String {
-        let (protocol, seeds) = (&self.about.protocol, self.about.seeds);
+        let (protocol, seeds) = (&self.info.protocol, self.info.seeds);
         match seeds {
             0 => protocol.clone(),
-            1 => format!("{protocol}, one seed a point"),
-            _ => format!("{protocol}, {seeds} seeds a point"),
+            1 => format!("{protocol}, 1 seed per point"),
+            _ => format!("{protocol}, {seeds} seeds per point"),
         }
     }
 }
 
-/// What tells several sweeps apart: their protocols, or their scenarios where protocols are the same; numbered where those are
-/// the same, too.
+/// Returns a unique label for each sweep: the protocol names if they are distinct, otherwise the scenario names,
+/// numbered if necessary.
 #[must_use]
 pub fn names(sweeps: &[Results]) -> Vec<String> {
     let differ = |names: &[String]| (1..names.len()).all(|at| !names[..at].contains(&names[at]));
     let all = |of: fn(&Results) -> String| sweeps.iter().map(of).collect::<Vec<String>>();
-    let protocols = all(|sweep| sweep.about.protocol.clone());
+    let protocols = all(|sweep| sweep.info.protocol.clone());
     if differ(&protocols) {
         return protocols;
     }
-    let scenarios = all(|sweep| sweep.about.scenario.clone());
+    let scenarios = all(|sweep| sweep.info.scenario.clone());
     if differ(&scenarios) {
         return scenarios;
     }
@@ -382,17 +385,20 @@ pub fn names(sweeps: &[Results]) -> Vec<String> {
         .collect()
 }
 
-/// The same question to several sweeps in one chart: each adds its series, under the name of its protocol, or of its
-/// scenario where protocols are the same.
+/// Plots several sweeps in one chart. Each sweep's series are labeled as in [`names`].
 ///
 /// # Errors
-/// As [`Results::series`], for the first sweep that has no answer.
-pub fn compare(sweeps: &[Results], ask: &ChartSpec) -> Result<Chart, ResultsError> {
+/// Returns the first error from [`Results::series`].
+pub fn compare(sweeps: &[Results], spec: &ChartSpec) -> Result<Chart, ResultsError> {
     let mut all = Vec::new();
     let mut notes = Vec::new();
     for (sweep, name) in sweeps.iter().zip(names(sweeps)) {
-        notes.extend(sweep.averages(ask).map(|note| format!("{name}: {note}")));
-        for series in sweep.series(ask)? {
+        notes.extend(
+            sweep
+                .averaging_note(spec)
+                .map(|note| format!("{name}: {note}")),
+        );
+        for series in sweep.series(spec)? {
             let name = match series.name.as_str() {
                 "" | "measured" => name.clone(),
                 own => format!("{name}, {own}"),
@@ -400,35 +406,35 @@ pub fn compare(sweeps: &[Results], ask: &ChartSpec) -> Result<Chart, ResultsErro
             all.push(Series { name, ..series });
         }
     }
-    let is_parameter = sweeps.iter().all(|sweep| sweep.is_parameter(ask.x));
-    let unit = sweeps.first().map(|sweep| sweep.across(ask).0);
+    let is_parameter = sweeps.iter().all(|sweep| sweep.is_parameter(spec.x));
+    let unit = sweeps.first().map(|sweep| sweep.x_axis(spec).0);
     let across = (
-        unit.unwrap_or_else(|| axis(ask.x, ask.x_scale)),
+        unit.unwrap_or_else(|| axis(spec.x, spec.x_scale)),
         is_parameter,
     );
-    let mut chart = chart_of(all, ask, across, notes);
-    let mut seeds: Vec<u64> = sweeps.iter().map(|sweep| sweep.about.seeds).collect();
+    let mut chart = build_chart(all, spec, across, notes);
+    let mut seeds: Vec<u64> = sweeps.iter().map(|sweep| sweep.info.seeds).collect();
     seeds.sort();
     let seeds = match (seeds.first(), seeds.last()) {
-        (Some(least), Some(most)) if least == most => format!("{least} seeds a point"),
-        (Some(least), Some(most)) => format!("{least} to {most} seeds a point"),
+        (Some(least), Some(most)) if least == most => format!("{least} seeds per point"),
+        (Some(least), Some(most)) => format!("{least} to {most} seeds per point"),
         _ => String::new(),
     };
     chart.subtitle = seeds + &chart.subtitle;
     Ok(chart)
 }
 
-/// A chart of series, with fits if they are asked for. Its subtitle is only what has to be said of bars.
-fn chart_of(
+/// Builds a chart of series, with fits if requested. The subtitle only describes the error bars.
+fn build_chart(
     mut all: Vec<Series>,
-    ask: &ChartSpec,
+    spec: &ChartSpec,
     (mut x_axis, is_parameter): (Axis, bool),
     mut notes: Vec<String>,
 ) -> Chart {
-    if ask.fit {
+    if spec.fit {
         let fits: Vec<String> = all
             .iter_mut()
-            .filter_map(|series| curves::add_fit(series, ask, &axis(ask.y, ask.y_scale).unit))
+            .filter_map(|series| curves::add_fit(series, spec, &axis(spec.y, spec.y_scale).unit))
             .collect();
         notes.splice(0..0, fits);
     }
@@ -439,22 +445,22 @@ fn chart_of(
         ticks.dedup();
         x_axis.ticks = ticks;
     }
-    let y_axis = axis(ask.y, ask.y_scale);
-    let title = format!("{} against {}", y_axis.label, x_axis.label);
+    let y_axis = axis(spec.y, spec.y_scale);
+    let title = format!("{} vs. {}", y_axis.label, x_axis.label);
     let mut points = all.iter().flat_map(|series| &series.points);
     let bars = if points.any(Point::has_interval) {
-        "; bars: 95 % confidence of the mean"
+        "; error bars: 95% CI of the mean"
     } else {
         ""
     };
     Chart {
         subtitle: bars.to_owned(),
         notes,
-        ..Chart::of_series(&title, x_axis, y_axis, all)
+        ..Chart::from_series(&title, x_axis, y_axis, all)
     }
 }
 
-/// An axis for a column: times are in nanoseconds, and say so in their names.
+/// Returns an axis for a column, inferring the unit from the column name.
 fn axis(column: &str, scale: Scale) -> Axis {
     let mut words: Vec<&str> = column.split('_').collect();
     let unit = if words.contains(&"ns") {
@@ -462,12 +468,12 @@ fn axis(column: &str, scale: Scale) -> Axis {
     } else if words.contains(&"bytes") {
         Unit::Bytes
     } else if words.contains(&"throughput") {
-        Unit::Named("a second".to_owned())
+        Unit::Named("per second".to_owned())
     } else if words
         .iter()
         .any(|word| ["ratio", "residue", "passed"].contains(word))
     {
-        Unit::Share
+        Unit::Fraction
     } else {
         Unit::None
     };
@@ -479,20 +485,20 @@ fn axis(column: &str, scale: Scale) -> Axis {
     }
 }
 
-/// The entry with this name, new at the end if there is none.
+/// Returns the entry with this name, appending it if it is missing.
 fn entry<'a, T: Default>(all: &'a mut Vec<(String, T)>, name: &str) -> &'a mut T {
-    let place = all
+    let position = all
         .iter()
         .position(|(other, _)| other == name)
         .unwrap_or_else(|| {
             all.push((name.to_owned(), T::default()));
             all.len() - 1
         });
-    &mut all[place].1
+    &mut all[position].1
 }
 
-fn nothing(x: &str, y: &str) -> ResultsError {
-    ResultsError::Nothing {
+fn no_data_error(x: &str, y: &str) -> ResultsError {
+    ResultsError::NoData {
         x: x.to_owned(),
         y: y.to_owned(),
     }

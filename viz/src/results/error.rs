@@ -1,49 +1,49 @@
-//! Why results cannot be shown, in words for those who asked.
+//! Errors from reading and plotting sweep results.
 
 use std::error::Error;
 use std::fmt;
 use std::path::PathBuf;
 
-/// Why results cannot be read or shown.
+/// An error from reading or plotting sweep results.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ResultsError {
     /// A file cannot be read.
     File {
-        /// Which.
+        /// The path of the file.
         path: PathBuf,
-        /// What the system says.
-        why: String,
+        /// The I/O error message.
+        reason: String,
     },
-    /// `sweep.json` is not what a sweep writes.
+    /// `sweep.json` is malformed.
     Sweep(String),
-    /// The folder has another format.
+    /// The directory has an unsupported format version.
     Format(u64),
-    /// `runs.csv` is not a table.
+    /// `runs.csv` is malformed.
     Table(String),
     /// There is no such column.
     NoColumn {
-        /// What was asked for.
-        asked: String,
-        /// The column that was probably meant.
+        /// The requested column name.
+        requested: String,
+        /// The most similar column name.
         nearest: Option<String>,
-        /// All that there are.
+        /// All available columns.
         columns: Vec<String>,
     },
-    /// A cell is no number where one is needed.
+    /// A cell that must be numeric is not.
     NotANumber {
-        /// Its column.
+        /// The cell's column.
         column: String,
-        /// Its line in `runs.csv`.
+        /// The line number in `runs.csv`.
         line: usize,
-        /// What it says.
+        /// The cell's contents.
         text: String,
     },
-    /// There is no finished sweep in this folder.
+    /// The directory contains no completed sweep.
     NoSweep(PathBuf),
-    /// A distribution or a map shows one sweep.
-    OneOnly,
-    /// No run has a value of both.
-    Nothing {
+    /// A CDF or heat map was requested for more than one sweep.
+    MultipleSweeps,
+    /// No run has values in both columns.
+    NoData {
         /// The column of the horizontal axis.
         x: String,
         /// The column of the vertical axis.
@@ -52,17 +52,17 @@ pub enum ResultsError {
 }
 
 impl ResultsError {
-    pub(super) fn no_column(asked: &str, columns: &[String]) -> ResultsError {
-        let distance = |column: &&String| strsim::damerau_levenshtein(asked, column);
-        // A name that starts with what was asked is meant too: `latency` for `latency_ns_p99`.
-        let starts = |column: &&String| !asked.is_empty() && column.starts_with(asked);
+    pub(super) fn no_column(requested: &str, columns: &[String]) -> ResultsError {
+        let distance = |column: &&String| strsim::damerau_levenshtein(requested, column);
+        // Fall back to a prefix match, such as `latency` for `latency_ns_p99`.
+        let starts = |column: &&String| !requested.is_empty() && column.starts_with(requested);
         let near = columns
             .iter()
             .filter(|column| distance(column) <= 2)
             .min_by_key(distance);
         let nearest = near.or_else(|| columns.iter().find(starts)).cloned();
         ResultsError::NoColumn {
-            asked: asked.to_owned(),
+            requested: requested.to_owned(),
             nearest,
             columns: columns.to_vec(),
         }
@@ -72,44 +72,42 @@ impl ResultsError {
 impl fmt::Display for ResultsError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            ResultsError::File { path, why } => write!(f, "{}: {why}", path.display()),
-            ResultsError::Sweep(why) => write!(f, "sweep.json: {why}"),
+            ResultsError::File { path, reason } => write!(f, "{}: {reason}", path.display()),
+            ResultsError::Sweep(reason) => write!(f, "sweep.json: {reason}"),
             ResultsError::Format(found) => {
-                write!(
-                    f,
-                    "these results have format {found}; this program reads format 1"
-                )
+                write!(f, "unsupported results format {found} (expected format 1)")
             }
-            ResultsError::Table(why) => write!(f, "runs.csv: {why}"),
+            ResultsError::Table(reason) => write!(f, "runs.csv: {reason}"),
             ResultsError::NoColumn {
-                asked,
+                requested,
                 nearest,
                 columns,
             } => {
-                write!(f, "the results have no column `{asked}`")?;
+                write!(f, "the results have no column `{requested}`")?;
                 if let Some(nearest) = nearest {
                     write!(f, " (did you mean `{nearest}`?)")?;
                 }
-                write!(f, "; there are {}", columns.join(", "))
+                write!(f, "; available columns: {}", columns.join(", "))
             }
             ResultsError::NotANumber { column, line, text } => {
                 write!(
                     f,
-                    "runs.csv:{line}: `{column}` is `{text}`, and an axis needs numbers"
+                    "runs.csv:{line}: `{column}` is `{text}`, but an axis requires numbers"
                 )
             }
             ResultsError::NoSweep(folder) => write!(
                 f,
-                "{}: there is no finished sweep here (`stormglass sweep` makes one; a run is drawn by `--spread` or `--latency`)",
+                "{}: no completed sweep found (create one with `stormglass sweep`, or plot a single run with \
+                    `--spread` or `--latency`)",
                 folder.display()
             ),
-            ResultsError::OneOnly => {
-                f.write_str("a distribution or a map shows one sweep, not several")
+            ResultsError::MultipleSweeps => {
+                f.write_str("a distribution or heat map requires exactly one sweep")
             }
-            ResultsError::Nothing { x, y } => {
+            ResultsError::NoData { x, y } => {
                 write!(
                     f,
-                    "no run has both `{x}` and `{y}`: there is nothing to show (`stormglass sweep --measure` asks for more)"
+                    "nothing to plot: no run has both `{x}` and `{y}` (record more metrics with `stormglass sweep --measure`)"
                 )
             }
         }

@@ -1,4 +1,4 @@
-//! The results folder of a sweep: `sweep.json` says what was asked, `runs.csv` holds one row a run.
+//! Reads the results directory of a sweep. `sweep.json` holds the configuration, and `runs.csv` has one row per run.
 //!
 //! ```no_run
 //! use viz::results::{ChartSpec, Results};
@@ -8,53 +8,53 @@
 //! # Ok::<(), viz::results::ResultsError>(())
 //! ```
 
-mod about;
 mod chart_spec;
 mod curves;
 mod error;
+mod sweep_info;
 
-pub use about::{About, Amounts, Parameter, Theory};
 pub use chart_spec::{ChartSpec, compare, names};
 pub use error::ResultsError;
+pub use sweep_info::{NumericValues, Parameter, SweepInfo, Theory};
 
 use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 
-/// What a sweep asked and what its runs answered.
+/// The configuration and results of a sweep.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Results {
-    /// What `sweep.json` says.
-    pub about: About,
+    /// The contents of `sweep.json`.
+    pub info: SweepInfo,
     columns: Vec<String>,
     rows: Vec<Vec<String>>,
 }
 
 impl Results {
-    /// The results in a folder.
+    /// Reads the results from a directory.
     ///
     /// # Errors
-    /// If a file is missing or is not what a sweep writes.
-    pub fn read(folder: &Path) -> Result<Results, ResultsError> {
+    /// Fails if a file is missing or malformed.
+    pub fn read(dir: &Path) -> Result<Results, ResultsError> {
         let text = |name: &str| {
-            let path = folder.join(name);
+            let path = dir.join(name);
             fs::read_to_string(&path).map_err(|error| match error.kind() {
-                ErrorKind::NotFound => ResultsError::NoSweep(folder.to_owned()),
+                ErrorKind::NotFound => ResultsError::NoSweep(dir.to_owned()),
                 _ => ResultsError::File {
                     path,
-                    why: error.to_string(),
+                    reason: error.to_string(),
                 },
             })
         };
         Results::parse(&text("sweep.json")?, &text("runs.csv")?)
     }
 
-    /// The results in the texts of `sweep.json` and `runs.csv`.
+    /// Parses the contents of `sweep.json` and `runs.csv`.
     ///
     /// # Errors
-    /// If one of them is not what a sweep writes.
+    /// Fails if either is malformed.
     pub fn parse(sweep: &str, runs: &str) -> Result<Results, ResultsError> {
-        let about = About::parse(sweep)?;
+        let info = SweepInfo::parse(sweep)?;
         let mut reader = csv::Reader::from_reader(runs.as_bytes());
         let bad = |error: csv::Error| ResultsError::Table(error.to_string());
         let texts = |record: &csv::StringRecord| record.iter().map(str::to_owned).collect();
@@ -63,7 +63,7 @@ impl Results {
         for record in reader.records() {
             rows.push(texts(&record.map_err(bad)?));
         }
-        // As the table of a sweep has it: the mean is the share of the runs that passed.
+        // Add a 0/1 column whose mean is the pass rate, as in the sweep summary table.
         if let Some(verdict) = columns.iter().position(|column| column == "verdict") {
             columns.push("passed".to_owned());
             for row in &mut rows {
@@ -72,41 +72,41 @@ impl Results {
             }
         }
         Ok(Results {
-            about,
+            info,
             columns,
             rows,
         })
     }
 
-    /// The names of all columns, in the order of the file.
+    /// Returns the column names in file order.
     #[must_use]
     pub fn columns(&self) -> &[String] {
         &self.columns
     }
 
-    /// How many runs there are.
+    /// Returns the number of runs.
     #[must_use]
     pub fn runs(&self) -> usize {
         self.rows.len()
     }
 
-    /// Where a column is, or which there are.
+    /// Returns the index of a column, or an error that lists the available columns.
     fn column(&self, name: &str) -> Result<usize, ResultsError> {
         let found = self.columns.iter().position(|column| column == name);
         found.ok_or_else(|| ResultsError::no_column(name, &self.columns))
     }
 
-    /// The number in a cell; `None` if the cell is empty.
+    /// Returns the number in a cell, or `None` if the cell is empty.
     fn number(&self, row: usize, column: usize) -> Result<Option<f64>, ResultsError> {
         let text = self.rows[row][column].trim();
         if text.is_empty() {
             return Ok(None);
         }
         let number = text.parse::<f64>().ok().filter(|number| number.is_finite());
-        let number = number.or_else(|| self.about.amount(&self.columns[column], text));
+        let number = number.or_else(|| self.info.amount(&self.columns[column], text));
         number.map(Some).ok_or_else(|| ResultsError::NotANumber {
             column: self.columns[column].clone(),
-            // The head is line 1.
+            // The header is line 1.
             line: row + 2,
             text: text.to_owned(),
         })

@@ -1,6 +1,6 @@
-//! Atomic commit: all processes carry out a transaction, or none does.
+//! Atomic commit: either all processes commit a transaction, or all abort it.
 
 mod port;
 pub mod property;
 
-pub use port::{AtomicCommit, Outcome};
+pub use port::{AtomicCommit, TransactionOutcome};

@@ -1,4 +1,4 @@
-//! The port of atomic commit (CGR module 6.6, non-blocking atomic commit).
+//! The atomic commit port (Cachin, Guerraoui and Rodrigues, module 6.6, non-blocking atomic commit).
 
 use core::fmt;
 
@@ -7,29 +7,43 @@ use sim_core::kernel::prelude::*;
 
 use crate::consensus::{Decide, Propose};
 
-/// What may become of a transaction.
+/// A vote on a transaction, or the final decision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Outcome {
-    /// Nobody carries it out.
+pub enum TransactionOutcome {
+    /// No process applies the transaction.
     Abort,
-    /// Everybody does.
+    /// Every process applies the transaction.
     Commit,
 }
 
-impl fmt::Display for Outcome {
+impl fmt::Display for TransactionOutcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Outcome::Abort => "Abort",
-            Outcome::Commit => "Commit",
+            TransactionOutcome::Abort => "Abort",
+            TransactionOutcome::Commit => "Commit",
         })
     }
 }
 
-/// One transaction: each process proposes what it can do, and all decide the same.
+/// The port for a single transaction. Each process proposes its vote, and all processes decide on the same outcome.
+///
+/// # Examples
+///
+/// ```
+/// use abstractions::atomic_commit::{AtomicCommit, TransactionOutcome};
+/// use abstractions::consensus::{Decide, Propose};
+/// use sim_core::kernel::prelude::*;
+///
+/// // A transaction can commit only if every process votes to commit.
+/// let votes: [Req<AtomicCommit>; 2] = [Propose(TransactionOutcome::Commit), Propose(TransactionOutcome::Abort)];
+/// let unanimous = votes.iter().all(|vote| vote.0 == TransactionOutcome::Commit);
+/// let decision: Ind<AtomicCommit> = Decide(if unanimous { TransactionOutcome::Commit } else { TransactionOutcome::Abort });
+/// assert_eq!(decision, Decide(TransactionOutcome::Abort));
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct AtomicCommit;
 
 impl Port for AtomicCommit {
-    type Request = Propose<Outcome>;
-    type Indication = Decide<Outcome>;
+    type Request = Propose<TransactionOutcome>;
+    type Indication = Decide<TransactionOutcome>;
 }

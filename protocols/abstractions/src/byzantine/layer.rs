@@ -1,10 +1,12 @@
-//! `Byzantine`: an honest protocol whose messages an adversary rewrites.
+//! A wrapper that lets an adversary rewrite the outgoing messages of a correct protocol.
 //!
-//! Source: Cachin, Guerraoui, Rodrigues, 2.2.6 (arbitrary faults), with the common ways to deviate by name. Needs and
-//! offers what the protocol does, if that stands on a link; its timers and its disk are the protocol's. Cost: nothing to
-//! an honest process but a look at a pointer. The driver says which behaviours are in force, and may change its mind at
-//! any time; the layer reports those that make a difference. Where it fails: it sees what the protocol sends and nothing
-//! else, so it cannot break a promise that the protocol keeps to itself, such as what it indicates.
+//! The wrapper works with any protocol that runs directly on a link, and has the same ports, timers and disk as that
+//! protocol. The driver can enable and disable behaviors at any time. The wrapper reports each behavior that fires,
+//! that is, changes the outgoing messages.
+//!
+//! * Source: Cachin, Guerraoui and Rodrigues, §2.2.6 (arbitrary faults).
+//! * Cost: only a null-pointer check for a correct process.
+//! * Limitations: the adversary controls only messages. It cannot change the protocol's state or indications.
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
@@ -15,39 +17,39 @@ use core::convert::identity;
 use core::mem;
 
 use sim_core::kernel::env::Env;
-use sim_core::kernel::invariant::{Invariant, Layer};
+use sim_core::kernel::invariant::{Invariant, LayerRef};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::summary::is_of_kind;
 
-use super::alter::{mutated, replaced};
-use super::behaviour::Behaviour;
-use crate::link::Body;
+use super::behavior::ByzantineBehavior;
+use super::mutation::{flip_bit, replace_string};
+use crate::link::AnyMessage;
 
-/// How many messages are remembered for a replay.
-const EARLIER_MAX: usize = 16;
-/// How many behaviours there are bits for.
-const BEHAVIOURS_MAX: usize = 64;
-/// Why a bit is drawn.
-const BIT: &str = "byzantine_bit";
+/// The number of recent messages that are kept for replay.
+const MAX_REPLAY_HISTORY: usize = 16;
+/// The maximum number of behaviors per process. Each behavior needs one bit in a `u64` mask.
+const MAX_BEHAVIORS: usize = 64;
+/// The label of the random draw that selects the bit to flip.
+const BIT_FLIP_LABEL: &str = "byzantine_bit";
 
-/// One process, honest or in the hands of an adversary.
+/// A process that runs the protocol `P` and may be controlled by an adversary.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Byzantine<P: Protocol> {
-    /// The honest protocol.
+    /// The unmodified protocol.
     pub honest: P,
     attack: Option<Box<Attack>>,
 }
 
-/// What the adversary knows. It takes messages of any type, so that it is compiled once.
+/// The adversary's state. It uses type-erased messages so that it is compiled only once.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Attack {
-    behaviours: Vec<Behaviour>,
-    /// The last messages sent, and received from others; kept only if they may be replayed.
-    earlier: VecDeque<Transmit<Body>>,
+    behaviors: Vec<ByzantineBehavior>,
+    /// The most recent messages that were sent, or received from other processes. Only replayable messages are kept.
+    history: VecDeque<Transmit<AnyMessage>>,
 }
 
 impl<P: Protocol> Byzantine<P> {
-    /// A process that never deviates.
+    /// Creates a process that never deviates from the protocol.
     #[must_use]
     pub const fn honest(honest: P) -> Self {
         Byzantine {
@@ -56,23 +58,25 @@ impl<P: Protocol> Byzantine<P> {
         }
     }
 
-    /// A process with these behaviours. Behaviour i is in force while bit i of
-    /// [`Adversary::active`](sim_core::kernel::env::Adversary) is set, and sets bit i of `struck` whenever it makes a
-    /// difference. If several are in force, each sees what the one before it has left.
+    /// Creates a process with these Byzantine behaviors.
+    ///
+    /// Behavior `i` is enabled while bit `i` of [`Adversary::active`](sim_core::kernel::env::Adversary) is set. When it
+    /// fires, it sets bit `i` of [`Adversary::fired`](sim_core::kernel::env::Adversary). Enabled behaviors apply in
+    /// order, each to the output of the previous one.
     ///
     /// # Panics
-    /// If there are more than 64.
+    /// Panics if there are more than 64 behaviors.
     #[must_use]
-    pub fn new(honest: P, behaviours: Vec<Behaviour>) -> Self {
+    pub fn new(honest: P, behaviors: Vec<ByzantineBehavior>) -> Self {
         assert!(
-            behaviours.len() <= BEHAVIOURS_MAX,
-            "{} behaviours of one process: there are bits for {BEHAVIOURS_MAX}",
-            behaviours.len()
+            behaviors.len() <= MAX_BEHAVIORS,
+            "a process has {} Byzantine behaviors, but at most {MAX_BEHAVIORS} are supported",
+            behaviors.len()
         );
-        let attack = (!behaviours.is_empty()).then(|| {
+        let attack = (!behaviors.is_empty()).then(|| {
             Box::new(Attack {
-                behaviours,
-                earlier: VecDeque::new(),
+                behaviors,
+                history: VecDeque::new(),
             })
         });
         Byzantine { honest, attack }
@@ -90,28 +94,32 @@ where
     type Timer = P::Timer;
     type Disk = P::Disk;
 
-    #[inline(always)] // Where an event is made it is known which it is, so that nothing is left of turning it into another.
+    #[inline(always)] // The caller knows the event's variant, so inlining optimizes the conversion away.
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
-        if let (Some(attack), Event::Indication(said)) = (&mut self.attack, &event)
-            && attack.replays()
+        if let (Some(attack), Event::Indication(indication)) = (&mut self.attack, &event)
+            && attack.has_replay_behavior()
         {
-            attack.on_arrival(said.from, Body::of(said.msg.clone()), fx.me());
+            attack.on_arrival(
+                indication.from,
+                AnyMessage::new(indication.msg.clone()),
+                fx.me(),
+            );
         }
         let event = match event {
             Event::Boot(boot) => Event::Boot(boot),
             Event::Request(request) => Event::Request(request),
-            Event::Indication(said) => Event::Indication(said),
+            Event::Indication(indication) => Event::Indication(indication),
             Event::Timer(tag) => Event::Timer(tag),
         };
-        let under = Under {
+        let interceptor = Interceptor {
             attack: self.attack.as_deref_mut(),
             fx,
         };
-        take(&mut self.honest, event, under);
+        dispatch(&mut self.honest, event, interceptor);
     }
 
     fn leave(&mut self, fx: &mut impl Effects<Self>) {
-        self.honest.leave(&mut Under {
+        self.honest.leave(&mut Interceptor {
             attack: self.attack.as_deref_mut(),
             fx,
         });
@@ -121,29 +129,29 @@ where
         P::invariants()
     }
 
-    fn show<'a>(&'a self, disk: &'a Self::Disk, to: &mut dyn FnMut(Layer<'a>)) {
-        self.honest.show(disk, to);
+    fn visit_layers<'a>(&'a self, disk: &'a Self::Disk, to: &mut dyn FnMut(LayerRef<'a>)) {
+        self.honest.visit_layers(disk, to);
     }
 }
 
-/// Compiled once, whatever links are below.
+/// Passes an event to the protocol. Never inlined, so that the handler is compiled once for all link types.
 #[inline(never)]
-fn take<P, M, Q>(honest: &mut P, event: Event<P>, mut under: Under<'_, P>)
+fn dispatch<P, M, Q>(honest: &mut P, event: Event<P>, mut interceptor: Interceptor<'_, P>)
 where
     P: Protocol<Needs = Link<M, Q>>,
     M: Payload,
     Q: Guarantee,
 {
-    honest.on(event, &mut under);
+    honest.on(event, &mut interceptor);
 }
 
-/// What the honest protocol writes to: its sends pass through the adversary's hands.
-struct Under<'a, P: Protocol> {
+/// An effect sink that passes the protocol's outgoing messages through the adversary.
+struct Interceptor<'a, P: Protocol> {
     attack: Option<&'a mut Attack>,
     fx: &'a mut dyn Emit<Byzantine<P>>,
 }
 
-impl<P, M, Q> Emit<P> for Under<'_, P>
+impl<P, M, Q> Emit<P> for Interceptor<'_, P>
 where
     P: Protocol<Needs = Link<M, Q>>,
     M: Payload,
@@ -166,7 +174,7 @@ where
     }
 }
 
-/// Sends what the adversary makes of it.
+/// Applies the enabled behaviors to a send and emits the resulting messages.
 #[cold]
 fn tamper<P, M, Q>(attack: &mut Attack, transmit: Transmit<M>, fx: &mut impl Effects<P>)
 where
@@ -175,79 +183,84 @@ where
     Q: Guarantee,
 {
     let Transmit { to, msg } = transmit;
-    let msg = Body::of(msg);
+    let msg = AnyMessage::new(msg);
     let (marks, sends) = attack.on_send(Transmit { to, msg }, fx.env());
     for mark in marks {
         fx.mark(mark);
     }
     for Transmit { to, msg } in sends {
-        let msg: &M = msg.open().expect("an altered message is of the same type");
+        let msg: &M = msg
+            .downcast_ref()
+            .expect("tampering preserves the message type");
         fx.send(to, msg.clone());
     }
 }
 
 impl Attack {
-    /// Does it ever send again what has come in?
-    fn replays(&self) -> bool {
-        let replays = |behaviour: &Behaviour| matches!(behaviour, Behaviour::Replay { .. });
-        self.behaviours.iter().any(replays)
+    /// Returns whether any of the behaviors replays messages.
+    fn has_replay_behavior(&self) -> bool {
+        let replays =
+            |behavior: &ByzantineBehavior| matches!(behavior, ByzantineBehavior::Replay { .. });
+        self.behaviors.iter().any(replays)
     }
 
-    /// A message has come from `from` to this process, `me`.
-    fn on_arrival(&mut self, from: NodeId, msg: Body, me: NodeId) {
+    /// Records a message that process `me` received from `from`, if it is replayable.
+    fn on_arrival(&mut self, from: NodeId, msg: AnyMessage, me: NodeId) {
         if from != me && self.is_replayable(&msg) {
-            self.remember(one(me, &msg));
+            self.record(unicast(me, &msg));
         }
     }
 
-    /// The marks of the behaviours that make a difference to a send, and what is sent in its place.
+    /// Applies the enabled behaviors to a send. Returns the marks of the behaviors that fired, and the messages to send
+    /// instead.
     fn on_send(
         &mut self,
-        transmit: Transmit<Body>,
+        transmit: Transmit<AnyMessage>,
         env: &mut Env,
-    ) -> (Vec<&'static str>, Vec<Transmit<Body>>) {
+    ) -> (Vec<&'static str>, Vec<Transmit<AnyMessage>>) {
         let active = env.adversary.active;
         let honest = self.is_replayable(&transmit.msg).then(|| transmit.clone());
         let to = transmit.to;
         let (mut marks, mut sends) = (Vec::new(), vec![transmit]);
-        for (place, behaviour) in self.behaviours.iter().enumerate() {
-            if active >> place & 1 == 0 {
+        for (index, behavior) in self.behaviors.iter().enumerate() {
+            if active >> index & 1 == 0 {
                 continue;
             }
-            let struck = match behaviour {
-                // It is the honest send that a replay follows, not each of those that others have made of it.
-                Behaviour::Replay { kinds } => self.replay(kinds, to, &mut sends, env),
-                _ => rewrite(behaviour, &mut sends, env),
+            let fired = match behavior {
+                // Replay once per original send, even if earlier behaviors split it into several sends.
+                ByzantineBehavior::Replay { kinds } => self.replay(kinds, to, &mut sends, env),
+                _ => rewrite(behavior, &mut sends, env),
             };
-            if struck {
-                env.adversary.struck |= 1 << place;
-                marks.push(behaviour.mark());
+            if fired {
+                env.adversary.fired |= 1 << index;
+                marks.push(behavior.mark());
             }
         }
         if let Some(honest) = honest {
-            self.remember(honest);
+            self.record(honest);
         }
         (marks, sends)
     }
 
-    /// Sends one of the earlier messages to the others among `to`.
+    /// Sends a random earlier message to the receivers in `to`, except this process. Returns whether a message was
+    /// sent.
     fn replay(
         &self,
         kinds: &[String],
         to: Group,
-        sends: &mut Vec<Transmit<Body>>,
+        sends: &mut Vec<Transmit<AnyMessage>>,
         env: &mut Env,
     ) -> bool {
-        let fitting = || {
-            let all = self.earlier.iter();
-            all.filter(|earlier| is_of_kind(&earlier.msg, kinds))
+        let candidates = || {
+            let receivers = self.history.iter();
+            receivers.filter(|earlier| is_of_kind(&earlier.msg, kinds))
         };
-        let count = u32::try_from(fitting().count()).expect("few are remembered");
-        let Some(to) = others(to, env).filter(|_| count > 0) else {
+        let count = u32::try_from(candidates().count()).expect("the history is bounded");
+        let Some(to) = without_self(to, env).filter(|_| count > 0) else {
             return false;
         };
-        let which = env.pick_for_adversary("byzantine_replay", count);
-        let Some(earlier) = fitting().nth(which as usize) else {
+        let choice = env.pick_for_adversary("byzantine_replay", count);
+        let Some(earlier) = candidates().nth(choice as usize) else {
             return false;
         };
         let msg = earlier.msg.clone();
@@ -255,114 +268,132 @@ impl Attack {
         true
     }
 
-    /// Could `msg` be repeated one day?
-    fn is_replayable(&self, msg: &Body) -> bool {
-        self.behaviours.iter().any(|behaviour| {
-            matches!(behaviour, Behaviour::Replay { .. }) && is_of_kind(msg, behaviour.kinds())
+    /// Returns whether a replay behavior applies to `msg`.
+    fn is_replayable(&self, msg: &AnyMessage) -> bool {
+        self.behaviors.iter().any(|behavior| {
+            matches!(behavior, ByzantineBehavior::Replay { .. })
+                && is_of_kind(msg, behavior.kinds())
         })
     }
 
-    fn remember(&mut self, transmit: Transmit<Body>) {
-        if self.earlier.len() == EARLIER_MAX {
-            self.earlier.pop_front();
+    fn record(&mut self, transmit: Transmit<AnyMessage>) {
+        if self.history.len() == MAX_REPLAY_HISTORY {
+            self.history.pop_front();
         }
-        self.earlier.push_back(transmit);
+        self.history.push_back(transmit);
     }
 }
 
-/// Puts in the place of each send what the behaviour makes of it; true if it made a difference.
-fn rewrite(behaviour: &Behaviour, sends: &mut Vec<Transmit<Body>>, env: &mut Env) -> bool {
-    let mut struck = false;
+/// Applies a behavior to each send in place. Returns whether the behavior fired.
+fn rewrite(
+    behavior: &ByzantineBehavior,
+    sends: &mut Vec<Transmit<AnyMessage>>,
+    env: &mut Env,
+) -> bool {
+    let mut fired = false;
     for send in mem::take(sends) {
-        if !is_of_kind(&send.msg, behaviour.kinds()) {
+        if !is_of_kind(&send.msg, behavior.kinds()) {
             sends.push(send);
             continue;
         }
-        struck |= match behaviour {
-            Behaviour::Silent { to, .. } => silence(to, send, sends, env),
-            Behaviour::Equivocate { values, to, .. } => {
+        fired |= match behavior {
+            ByzantineBehavior::Silent { to, .. } => withhold(to, send, sends, env),
+            ByzantineBehavior::Equivocate { values, to, .. } => {
                 equivocate(values.as_ref(), to, send, sends, env)
             }
-            Behaviour::Mutate { .. } => mutate(send, sends, env),
-            Behaviour::Flood { copies, .. } => flood(*copies, send, sends, env),
-            Behaviour::Replay { .. } => false,
+            ByzantineBehavior::Mutate { .. } => mutate(send, sends, env),
+            ByzantineBehavior::Flood { copies, .. } => flood(*copies, send, sends, env),
+            ByzantineBehavior::Replay { .. } => false,
         };
     }
-    struck
+    fired
 }
 
-fn silence(
+fn withhold(
     to: &[NodeId],
-    send: Transmit<Body>,
-    sends: &mut Vec<Transmit<Body>>,
+    send: Transmit<AnyMessage>,
+    sends: &mut Vec<Transmit<AnyMessage>>,
     env: &Env,
 ) -> bool {
     let me = env.me;
-    let is_cut_off = |node: &NodeId| match to {
+    let is_withheld_from = |node: &NodeId| match to {
         [] => *node != me,
         to => to.contains(node),
     };
-    let all = send.to.receivers(env.me, &env.overlay);
-    if !all.iter().any(|node| is_cut_off(&node)) {
+    let receivers = send.to.receivers(env.me, &env.overlay);
+    if !receivers.iter().any(|node| is_withheld_from(&node)) {
         sends.push(send);
         return false;
     }
-    let told = all.filter(|node| !is_cut_off(node));
-    sends.extend(told.map(|node| one(node, &send.msg)));
+    let remaining = receivers.filter(|node| !is_withheld_from(node));
+    sends.extend(remaining.map(|node| unicast(node, &send.msg)));
     true
 }
 
 fn equivocate(
     values: Option<&[String; 2]>,
     to: &[NodeId],
-    send: Transmit<Body>,
-    sends: &mut Vec<Transmit<Body>>,
+    send: Transmit<AnyMessage>,
+    sends: &mut Vec<Transmit<AnyMessage>>,
     env: &mut Env,
 ) -> bool {
     let (me, half) = (env.me, env.nodes.div_ceil(2));
-    let is_lied_to = |node: &NodeId| match to {
+    let is_target = |node: &NodeId| match to {
         [] => *node != me && node.0 >= half,
         to => to.contains(node),
     };
-    let all = send.to.receivers(env.me, &env.overlay);
+    let receivers = send.to.receivers(env.me, &env.overlay);
     let other = match values {
-        _ if !all.iter().any(|node| is_lied_to(&node)) => None,
-        Some([from, to]) => replaced(&send.msg, from, to),
-        None => mutated(&send.msg, |bits| env.pick_for_adversary(BIT, bits)),
+        _ if !receivers.iter().any(|node| is_target(&node)) => None,
+        Some([from, to]) => replace_string(&send.msg, from, to),
+        None => flip_bit(&send.msg, |bits| {
+            env.pick_for_adversary(BIT_FLIP_LABEL, bits)
+        }),
     };
     let Some(other) = other else {
         sends.push(send);
         return false;
     };
-    sends.extend(all.map(|node| {
-        let msg = if is_lied_to(&node) { &other } else { &send.msg };
-        one(node, msg)
+    sends.extend(receivers.map(|node| {
+        let msg = if is_target(&node) { &other } else { &send.msg };
+        unicast(node, msg)
     }));
     true
 }
 
-fn mutate(send: Transmit<Body>, sends: &mut Vec<Transmit<Body>>, env: &mut Env) -> bool {
+fn mutate(
+    send: Transmit<AnyMessage>,
+    sends: &mut Vec<Transmit<AnyMessage>>,
+    env: &mut Env,
+) -> bool {
     let me = env.me;
-    let mut struck = false;
+    let mut fired = false;
     let mut copies = Vec::new();
     for node in send.to.receivers(me, &env.overlay) {
         let other = match node {
             node if node == me => None,
-            _ => mutated(&send.msg, |bits| env.pick_for_adversary(BIT, bits)),
+            _ => flip_bit(&send.msg, |bits| {
+                env.pick_for_adversary(BIT_FLIP_LABEL, bits)
+            }),
         };
-        struck |= other.is_some();
-        copies.push(one(node, other.as_ref().unwrap_or(&send.msg)));
+        fired |= other.is_some();
+        copies.push(unicast(node, other.as_ref().unwrap_or(&send.msg)));
     }
-    if struck {
+    if fired {
         sends.append(&mut copies);
     } else {
         sends.push(send);
     }
-    struck
+    fired
 }
 
-fn flood(copies: u32, send: Transmit<Body>, sends: &mut Vec<Transmit<Body>>, env: &Env) -> bool {
-    let to = others(send.to, env).filter(|_| copies > 0);
+fn flood(
+    copies: u32,
+    send: Transmit<AnyMessage>,
+    sends: &mut Vec<Transmit<AnyMessage>>,
+    env: &Env,
+) -> bool {
+    let to = without_self(send.to, env).filter(|_| copies > 0);
     let msg = send.msg.clone();
     sends.push(send);
     let Some(to) = to else {
@@ -375,32 +406,32 @@ fn flood(copies: u32, send: Transmit<Body>, sends: &mut Vec<Transmit<Body>>, env
     true
 }
 
-fn one(node: NodeId, msg: &Body) -> Transmit<Body> {
+fn unicast(node: NodeId, msg: &AnyMessage) -> Transmit<AnyMessage> {
     Transmit {
         to: node.into(),
         msg: msg.clone(),
     }
 }
 
-/// The group without this process; `None` if nobody is left.
-fn others(group: Group, env: &Env) -> Option<Group> {
+/// Returns `group` without this process, or `None` if it has no other members.
+fn without_self(group: Group, env: &Env) -> Option<Group> {
     let group = match group {
         Group::All => Group::Others,
         group => group,
     };
-    let any = group.receivers(env.me, &env.overlay).others() > 0;
+    let any = group.receivers(env.me, &env.overlay).remote_count() > 0;
     any.then_some(group)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
     use sim_core::kernel::text::Text;
 
-    use crate::multicast::{BestEffort, Cast, Deliver, Multicast};
+    use crate::multicast::{BestEffort, Broadcast, Deliver, Multicast};
 
-    /// An honest process: it sends to all what it is asked to, and says what it hears.
+    /// A correct protocol that broadcasts every request and delivers every message it receives.
     #[derive(Clone, Debug, PartialEq, Eq, Hash)]
     struct Honest;
 
@@ -413,7 +444,7 @@ mod tests {
         fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
             match event {
                 Event::Boot(_) => (),
-                Event::Request(Cast(payload)) => fx.send(Group::All, payload),
+                Event::Request(Broadcast(payload)) => fx.send(Group::All, payload),
                 Event::Indication(Arrival { from, msg }) => fx.indicate(Deliver {
                     origin: from,
                     payload: msg,
@@ -428,155 +459,174 @@ mod tests {
 
     const HI: &str = "hi";
 
-    /// Process 0 of 4 with these behaviours, all in force.
-    fn rig(behaviours: Vec<Behaviour>) -> Rig<Process> {
-        let mut rig = Rig::new(Byzantine::new(Honest, behaviours));
-        rig.as_node(NodeId(0), 4);
-        rig.env().adversary.active = u64::MAX;
-        rig
+    /// Creates node 0 of 4 with all of these behaviors enabled.
+    fn new_harness(behaviors: Vec<ByzantineBehavior>) -> TestHarness<Process> {
+        let mut harness = TestHarness::new(Byzantine::new(Honest, behaviors));
+        harness.as_node(NodeId(0), 4);
+        harness.env().adversary.active = u64::MAX;
+        harness
     }
 
     fn to(node: u32) -> Group {
         Group::One(NodeId(node))
     }
 
-    fn cast(rig: &mut Rig<Process>) -> &mut Rig<Process> {
-        rig.request(Cast(HI.into()))
+    fn broadcast(harness: &mut TestHarness<Process>) -> &mut TestHarness<Process> {
+        harness.request(Broadcast(HI.into()))
     }
 
     #[track_caller]
-    fn sends(rig: &mut Rig<Process>, sent: Sent, marks: &[&str], struck: u64) {
-        let effects = rig.effects().into_iter().map(|effect| match effect {
+    fn assert_sends(harness: &mut TestHarness<Process>, sent: Sent, marks: &[&str], fired: u64) {
+        let effects = harness.effects().into_iter().map(|effect| match effect {
             Effect::Request(Transmit { to, msg }) => (to, msg),
-            other => panic!("{other:?} is no send"),
+            other => panic!("expected a send, got {other:?}"),
         });
         let sent: Vec<_> = sent.into_iter().map(|(to, msg)| (to, msg.into())).collect();
         assert_eq!(effects.collect::<Vec<(Group, Text)>>(), sent);
-        assert_eq!(rig.marks(), marks);
-        assert_eq!(mem::take(&mut rig.env().adversary.struck), struck);
+        assert_eq!(harness.marks(), marks);
+        assert_eq!(mem::take(&mut harness.env().adversary.fired), fired);
     }
 
-    fn equivocate(values: Option<[&str; 2]>, to: &[u32]) -> Behaviour {
-        Behaviour::Equivocate {
+    fn equivocate(values: Option<[&str; 2]>, to: &[u32]) -> ByzantineBehavior {
+        ByzantineBehavior::Equivocate {
             kinds: vec![],
             values: values.map(|values| values.map(String::from)),
             to: to.iter().copied().map(NodeId).collect(),
         }
     }
 
-    fn silent(to: &[u32]) -> Behaviour {
-        Behaviour::Silent {
+    fn silent(to: &[u32]) -> ByzantineBehavior {
+        ByzantineBehavior::Silent {
             kinds: vec![],
             to: to.iter().copied().map(NodeId).collect(),
         }
     }
 
     #[test]
-    fn an_honest_process_is_left_alone() {
-        let mut honest = Rig::new(Byzantine::honest(Honest));
+    fn messages_are_unchanged_without_enabled_behaviors() {
+        let mut honest = TestHarness::new(Byzantine::honest(Honest));
         honest.env().adversary.active = 1;
-        sends(cast(&mut honest), vec![(Group::All, HI)], &[], 0);
-        let mut patient = rig(vec![silent(&[])]);
-        patient.env().adversary.active = 2;
-        sends(cast(&mut patient), vec![(Group::All, HI)], &[], 0);
+        assert_sends(broadcast(&mut honest), vec![(Group::All, HI)], &[], 0);
+        let mut disabled = new_harness(vec![silent(&[])]);
+        disabled.env().adversary.active = 2;
+        assert_sends(broadcast(&mut disabled), vec![(Group::All, HI)], &[], 0);
         let hi = Arrival {
             from: NodeId(2),
             msg: HI.into(),
         };
         assert_eq!(honest.indication(hi.clone()).effects().len(), 1);
-        assert_eq!(patient.indication(hi).effects().len(), 1);
+        assert_eq!(disabled.indication(hi).effects().len(), 1);
     }
 
     #[test]
-    fn the_silent_send_to_those_who_are_not_cut_off() {
+    fn silent_withholds_only_from_targets() {
         let mark = &["byzantine_silent"];
-        let mut some = rig(vec![silent(&[1, 3])]);
-        sends(cast(&mut some), vec![(to(0), HI), (to(2), HI)], mark, 1);
-        let mut nobody = rig(vec![silent(&[])]);
-        sends(cast(&mut nobody), vec![(to(0), HI)], mark, 1);
-        let mut absent = rig(vec![silent(&[9])]);
-        sends(cast(&mut absent), vec![(Group::All, HI)], &[], 0);
-        let mut selective = rig(vec![Behaviour::Silent {
+        let mut some = new_harness(vec![silent(&[1, 3])]);
+        assert_sends(
+            broadcast(&mut some),
+            vec![(to(0), HI), (to(2), HI)],
+            mark,
+            1,
+        );
+        let mut withhold_all = new_harness(vec![silent(&[])]);
+        assert_sends(broadcast(&mut withhold_all), vec![(to(0), HI)], mark, 1);
+        let mut absent = new_harness(vec![silent(&[9])]);
+        assert_sends(broadcast(&mut absent), vec![(Group::All, HI)], &[], 0);
+        let mut selective = new_harness(vec![ByzantineBehavior::Silent {
             kinds: vec!["Data".into()],
             to: vec![],
         }]);
-        sends(cast(&mut selective), vec![(Group::All, HI)], &[], 0);
+        assert_sends(broadcast(&mut selective), vec![(Group::All, HI)], &[], 0);
     }
 
     #[test]
-    fn who_equivocates_splits_a_group_send() {
+    fn equivocate_splits_a_group_send() {
         let mark = &["byzantine_equivocated"];
         let split = |a, b, c| vec![(to(0), HI), (to(1), a), (to(2), b), (to(3), c)];
-        let mut half = rig(vec![equivocate(Some([HI, "ha!"]), &[])]);
-        sends(cast(&mut half), split(HI, "ha!", "ha!"), mark, 1);
-        let mut named = rig(vec![equivocate(Some([HI, "ha!"]), &[1])]);
-        sends(cast(&mut named), split("ha!", HI, HI), mark, 1);
-        let mut pointless = rig(vec![equivocate(Some(["ho", "ha!"]), &[])]);
-        sends(cast(&mut pointless), vec![(Group::All, HI)], &[], 0);
-        // The bytes are 2, 'h', 'i': bit 16 makes an 'h' of the 'i', for everybody who is lied to.
-        let mut drawn = rig(vec![equivocate(None, &[])]);
-        sends(cast(drawn.choices(&[16])), split(HI, "hh", "hh"), mark, 1);
+        let mut half = new_harness(vec![equivocate(Some([HI, "ha!"]), &[])]);
+        assert_sends(broadcast(&mut half), split(HI, "ha!", "ha!"), mark, 1);
+        let mut named = new_harness(vec![equivocate(Some([HI, "ha!"]), &[1])]);
+        assert_sends(broadcast(&mut named), split("ha!", HI, HI), mark, 1);
+        let mut no_match = new_harness(vec![equivocate(Some(["ho", "ha!"]), &[])]);
+        assert_sends(broadcast(&mut no_match), vec![(Group::All, HI)], &[], 0);
+        // The bytes are 2, 'h', 'i'. Flipping bit 16 turns 'i' into 'h' for all targeted receivers.
+        let mut bit_flip = new_harness(vec![equivocate(None, &[])]);
+        assert_sends(
+            broadcast(bit_flip.choices(&[16])),
+            split(HI, "hh", "hh"),
+            mark,
+            1,
+        );
     }
 
     #[test]
-    fn every_copy_is_mutated_by_itself() {
-        let mut rig = rig(vec![Behaviour::Mutate { kinds: vec![] }]);
+    fn mutate_alters_each_copy_independently() {
+        let mut harness = new_harness(vec![ByzantineBehavior::Mutate { kinds: vec![] }]);
         let sent = vec![(to(0), HI), (to(1), "hh"), (to(2), "ii"), (to(3), "hh")];
-        // Bit 0 makes the text longer than the bytes are: that is no message, and another bit is drawn.
-        cast(rig.choices(&[16, 8, 0, 16]));
-        sends(&mut rig, sent, &["byzantine_mutated"], 1);
-        cast(rig.choices(&[0; 96]));
-        sends(&mut rig, vec![(Group::All, HI)], &[], 0);
+        // Flipping bit 0 makes the length prefix exceed the data. That message is invalid, so another bit is drawn.
+        broadcast(harness.choices(&[16, 8, 0, 16]));
+        assert_sends(&mut harness, sent, &["byzantine_mutated"], 1);
+        broadcast(harness.choices(&[0; 96]));
+        assert_sends(&mut harness, vec![(Group::All, HI)], &[], 0);
     }
 
     #[test]
-    fn earlier_messages_come_again() {
-        let mut rig = rig(vec![Behaviour::Replay { kinds: vec![] }]);
+    fn replay_resends_earlier_messages() {
+        let mut harness = new_harness(vec![ByzantineBehavior::Replay { kinds: vec![] }]);
         for (from, msg) in [(2, "two"), (0, "me")] {
             let from = NodeId(from);
-            rig.indication(Arrival {
+            harness.indication(Arrival {
                 from,
                 msg: msg.into(),
             });
         }
-        let said = rig.effects();
-        assert!(said.iter().all(|said| matches!(said, Effect::Indicate(_))));
+        let indication = harness.effects();
+        assert!(
+            indication
+                .iter()
+                .all(|indication| matches!(indication, Effect::Indicate(_)))
+        );
         let mark = &["byzantine_replayed"];
         let two = vec![(Group::All, HI), (Group::Others, "two")];
-        sends(cast(rig.choices(&[0])), two, mark, 1);
+        assert_sends(broadcast(harness.choices(&[0])), two, mark, 1);
         let own = vec![(Group::All, HI), (Group::Others, HI)];
-        sends(cast(rig.choices(&[1])), own, mark, 1);
+        assert_sends(broadcast(harness.choices(&[1])), own, mark, 1);
     }
 
     #[test]
-    fn a_flood_is_more_of_the_same() {
-        let flood = |copies| Behaviour::Flood {
+    fn flood_sends_extra_copies() {
+        let flood = |copies| ByzantineBehavior::Flood {
             kinds: vec![],
             copies,
         };
         let more = (Group::Others, HI);
-        let mut two = rig(vec![flood(2)]);
+        let mut two = new_harness(vec![flood(2)]);
         let sent = vec![(Group::All, HI), more, more];
-        sends(cast(&mut two), sent, &["byzantine_flooded"], 1);
-        sends(
-            cast(&mut rig(vec![flood(0)])),
+        assert_sends(broadcast(&mut two), sent, &["byzantine_flooded"], 1);
+        assert_sends(
+            broadcast(&mut new_harness(vec![flood(0)])),
             vec![(Group::All, HI)],
             &[],
             0,
         );
     }
 
-    /// Each behaviour sees what the one before it has left, and answers for itself.
+    /// Each behavior applies to the output of the previous one, and reports separately whether it fired.
     #[test]
-    fn behaviours_follow_one_another() {
-        let mut both = rig(vec![
+    fn behaviors_apply_in_order() {
+        let mut both = new_harness(vec![
             silent(&[1, 2]),
             equivocate(Some([HI, "ha!"]), &[2, 3]),
         ]);
         let marks = &["byzantine_silent", "byzantine_equivocated"];
-        sends(cast(&mut both), vec![(to(0), HI), (to(3), "ha!")], marks, 3);
+        assert_sends(
+            broadcast(&mut both),
+            vec![(to(0), HI), (to(3), "ha!")],
+            marks,
+            3,
+        );
         both.env().adversary.active = 2;
         let sent = vec![(to(0), HI), (to(1), HI), (to(2), "ha!"), (to(3), "ha!")];
-        sends(cast(&mut both), sent, &["byzantine_equivocated"], 2);
+        assert_sends(broadcast(&mut both), sent, &["byzantine_equivocated"], 2);
     }
 }

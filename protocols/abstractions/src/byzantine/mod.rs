@@ -1,11 +1,12 @@
-//! Byzantine processes: honest code in the hands of an adversary (CGR 2.2.6, arbitrary faults).
+//! Byzantine processes: correct protocol code whose messages an adversary controls (Cachin, Guerraoui and Rodrigues,
+//! §2.2.6).
 //!
-//! [`Byzantine`] stands under an honest protocol and rewrites what it sends. What a message says is altered by its bytes,
-//! so no protocol has to lend a hand. To delay messages and to forge their sender is the network's business.
+//! [`Byzantine`] wraps a protocol and rewrites its outgoing messages. It edits the encoded bytes, so it needs no
+//! support from the protocol. Delaying messages and spoofing senders are part of the network model instead.
 
-mod alter;
-mod behaviour;
+mod behavior;
 mod layer;
+mod mutation;
 
-pub use behaviour::Behaviour;
+pub use behavior::ByzantineBehavior;
 pub use layer::Byzantine;

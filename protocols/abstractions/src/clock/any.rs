@@ -1,4 +1,5 @@
-//! A clock chosen at run time: one type for all of them, so that a stack above is compiled once.
+//! A clock that is selected at run time. Using one type for all clocks means that the layers above are compiled only
+//! once.
 
 use core::cmp::Ordering;
 use core::fmt;
@@ -6,33 +7,33 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use super::hybrid::{Hybrid, HybridTime};
-use super::lamport::{Lamport, LamportTime};
-use super::matrix::{Matrix, MatrixTime};
-use super::vector::{Vector, VectorTime};
-use super::wall::{Wall, WallTime};
+use super::hybrid::{HybridClock, HybridTime};
+use super::lamport::{LamportClock, LamportTime};
+use super::matrix::{MatrixClock, MatrixTime};
+use super::vector::{VectorClock, VectorTime};
+use super::wall::{WallClock, WallTime};
 use super::{Clock, Timestamp};
 
-/// Makes the choice, the clock and the stamp out of a list of clocks.
+/// Generates `ClockKind`, `AnyClock` and `AnyTime` from a list of `Variant(clock type, timestamp type)` entries.
 macro_rules! any {
-    ($($(#[$doc:meta])* $kind:ident($time:ident)),+ $(,)?) => {
-        /// Which clock.
+    ($($(#[$doc:meta])* $kind:ident($clock:ident, $time:ident)),+ $(,)?) => {
+        /// The available clock algorithms.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         pub enum ClockKind { $($(#[$doc])* $kind),+ }
 
-        /// The clock that was chosen.
+        /// A clock of any [`ClockKind`].
         #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-        pub enum AnyClock { $($(#[$doc])* $kind($kind)),+ }
+        pub enum AnyClock { $($(#[$doc])* $kind($clock)),+ }
 
-        /// A stamp of one of them.
+        /// A timestamp from an [`AnyClock`].
         #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         pub enum AnyTime { $($(#[$doc])* $kind($time)),+ }
 
         impl AnyClock {
-            /// A clock of this kind that has counted nothing.
+            /// Creates a clock of this kind in its initial state.
             #[must_use]
             pub fn new(kind: ClockKind) -> Self {
-                match kind { $(ClockKind::$kind => AnyClock::$kind($kind::default())),+ }
+                match kind { $(ClockKind::$kind => AnyClock::$kind($clock::default())),+ }
             }
         }
 
@@ -46,30 +47,30 @@ macro_rules! any {
             fn receive(
                 &mut self,
                 me: NodeId,
-                heard: &AnyTime,
+                remote: &AnyTime,
                 wall: impl FnOnce() -> LocalTime,
             ) -> AnyTime {
-                match (self, heard) {
-                    $((AnyClock::$kind(clock), AnyTime::$kind(heard)) => {
-                        AnyTime::$kind(clock.receive(me, heard, wall))
+                match (self, remote) {
+                    $((AnyClock::$kind(clock), AnyTime::$kind(remote)) => {
+                        AnyTime::$kind(clock.receive(me, remote, wall))
                     })+
-                    // Of another kind: it was not accepted, and tells this clock nothing.
+                    // A timestamp from another kind of clock is invalid, so treat the event as a local one.
                     (clock, _) => clock.tick(me, wall),
                 }
             }
 
-            fn accepts(&self, heard: &AnyTime, nodes: u32) -> bool {
-                match (self, heard) {
-                    $((AnyClock::$kind(clock), AnyTime::$kind(heard)) => clock.accepts(heard, nodes),)+
+            fn is_valid_timestamp(&self, remote: &AnyTime, nodes: u32) -> bool {
+                match (self, remote) {
+                    $((AnyClock::$kind(clock), AnyTime::$kind(remote)) => clock.is_valid_timestamp(remote, nodes),)+
                     _ => false,
                 }
             }
         }
 
         impl Timestamp for AnyTime {
-            fn claim(&self, other: &AnyTime) -> Option<Ordering> {
+            fn causal_cmp(&self, other: &AnyTime) -> Option<Ordering> {
                 match (self, other) {
-                    $((AnyTime::$kind(one), AnyTime::$kind(two)) => one.claim(two),)+
+                    $((AnyTime::$kind(one), AnyTime::$kind(two)) => one.causal_cmp(two),)+
                     _ => None,
                 }
             }
@@ -85,15 +86,15 @@ macro_rules! any {
 
 any! {
     /// Lamport's scalar clock.
-    Lamport(LamportTime),
+    Lamport(LamportClock, LamportTime),
     /// A vector clock.
-    Vector(VectorTime),
+    Vector(VectorClock, VectorTime),
     /// A matrix clock.
-    Matrix(MatrixTime),
+    Matrix(MatrixClock, MatrixTime),
     /// A hybrid logical clock.
-    Hybrid(HybridTime),
-    /// The wall clock, which is no logical clock.
-    Wall(WallTime),
+    Hybrid(HybridClock, HybridTime),
+    /// The physical clock, for comparison with the logical clocks.
+    Wall(WallClock, WallTime),
 }
 
 #[cfg(test)]
@@ -101,13 +102,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stamps_of_another_kind_are_not_accepted_and_claim_nothing() {
+    fn timestamps_of_other_kinds_are_invalid_and_unordered() {
         let wall = LocalTime::default;
         let mut lamport = AnyClock::new(ClockKind::Lamport);
         let mut vector = AnyClock::new(ClockKind::Vector);
         let (one, two) = (lamport.tick(NodeId(0), wall), vector.tick(NodeId(1), wall));
-        assert!(lamport.accepts(&one, 2) && vector.accepts(&two, 2));
-        assert!(!lamport.accepts(&two, 2) && !vector.accepts(&one, 2));
-        assert_eq!(one.claim(&two), None);
+        assert!(lamport.is_valid_timestamp(&one, 2) && vector.is_valid_timestamp(&two, 2));
+        assert!(!lamport.is_valid_timestamp(&two, 2) && !vector.is_valid_timestamp(&one, 2));
+        assert_eq!(one.causal_cmp(&two), None);
     }
 }

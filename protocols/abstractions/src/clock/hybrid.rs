@@ -1,9 +1,12 @@
-//! Hybrid logical clock: the wall clock, pushed on by what is heard, and a counter for what falls on one reading.
+//! Hybrid logical clock (HLC): the highest physical time seen so far, plus a logical counter.
 //!
-//! Source: Kulkarni, Demirbas, Madappa, Avva, Leone, Logical Physical Clocks (2014), fig. 5. What may have caused an event
-//! has a smaller stamp, as with Lamport's clock; and the reading in the stamp is never behind the wall clock, and ahead of
-//! it by no more than wall clocks differ. Cost: a reading and a small number a message.
-//! Where it fails: as Lamport's clock, it cannot tell order from concurrency. One clock that runs ahead drags all along.
+//! As with a Lamport clock, an event that happened before another has a smaller timestamp. In addition, the physical
+//! component is never behind the local wall clock, and is ahead of it by at most the clock skew between processes.
+//!
+//! * Source: Kulkarni, Demirbas, Madappa, Avva and Leone, *Logical Physical Clocks* (2014), figure 5.
+//! * Cost: one physical time and one small counter per message.
+//! * Limitations: timestamps cannot distinguish causally ordered events from concurrent ones. One fast wall clock
+//!   advances the clocks of all processes.
 
 use core::cmp::Ordering;
 use core::fmt;
@@ -14,102 +17,102 @@ use sim_core::kernel::prelude::*;
 use super::wall::Millis;
 use super::{Clock, Timestamp};
 
-/// The clock of one process.
+/// The hybrid logical clock of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Hybrid {
-    /// The largest reading of a wall clock that it has heard of: the `l` of the paper.
+pub struct HybridClock {
+    /// The highest physical time seen so far (`l` in the paper).
     time_ns: i64,
-    /// How many events it has counted at that reading: the `c` of the paper.
+    /// The counter that orders events with the same physical time (`c` in the paper).
     count: u32,
 }
 
-/// What a hybrid clock showed, and whose it is. [`Ord`] is by reading, count and process.
+/// A hybrid logical clock timestamp. [`Ord`] compares the physical time, then the counter, then the node ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct HybridTime {
-    /// The largest reading heard of, in nanoseconds.
+    /// The highest physical time seen, in nanoseconds.
     pub time_ns: i64,
-    /// How many events were counted at that reading.
+    /// The counter that orders events with the same physical time.
     pub count: u32,
-    /// The process.
-    pub by: NodeId,
+    /// The process that created the timestamp.
+    pub node: NodeId,
 }
 
-impl Default for Hybrid {
+impl Default for HybridClock {
     fn default() -> Self {
-        Hybrid::new()
+        HybridClock::new()
     }
 }
 
-impl Hybrid {
-    /// A clock that has heard of nothing.
+impl HybridClock {
+    /// Creates a clock that precedes every physical time.
     #[must_use]
     pub const fn new() -> Self {
-        Hybrid {
+        HybridClock {
             time_ns: i64::MIN,
             count: 0,
         }
     }
 
-    /// Takes the largest of its own reading, one that it has heard of and that of the wall clock; counts on if the largest
-    /// is not new.
-    fn push(&mut self, heard: Option<(i64, u32)>, now_ns: i64) {
-        let before = (self.time_ns, self.count);
-        let (heard_ns, heard_count) = heard.unwrap_or((i64::MIN, 0));
-        self.time_ns = before.0.max(heard_ns).max(now_ns);
-        let counted = match (self.time_ns == before.0, self.time_ns == heard_ns) {
-            (true, true) => Some(before.1.max(heard_count)),
-            (true, false) => Some(before.1),
-            (false, true) => Some(heard_count),
+    /// Sets the physical component to the maximum of its current value, the remote value and the wall clock. Resets the
+    /// counter if the wall clock alone is the maximum, and increments it otherwise.
+    fn advance(&mut self, remote: Option<(i64, u32)>, now_ns: i64) {
+        let previous = (self.time_ns, self.count);
+        let (remote_ns, remote_count) = remote.unwrap_or((i64::MIN, 0));
+        self.time_ns = previous.0.max(remote_ns).max(now_ns);
+        let max_count = match (self.time_ns == previous.0, self.time_ns == remote_ns) {
+            (true, true) => Some(previous.1.max(remote_count)),
+            (true, false) => Some(previous.1),
+            (false, true) => Some(remote_count),
             (false, false) => None,
         };
-        self.count = counted.map_or(0, |count| count.saturating_add(1));
+        self.count = max_count.map_or(0, |count| count.saturating_add(1));
     }
 
-    const fn show(&self, by: NodeId) -> HybridTime {
+    const fn timestamp(&self, node: NodeId) -> HybridTime {
         HybridTime {
             time_ns: self.time_ns,
             count: self.count,
-            by,
+            node,
         }
     }
 }
 
-impl Clock for Hybrid {
+impl Clock for HybridClock {
     type Time = HybridTime;
 
     fn tick(&mut self, me: NodeId, wall: impl FnOnce() -> LocalTime) -> HybridTime {
-        self.push(None, wall().as_nanos());
-        self.show(me)
+        self.advance(None, wall().as_nanos());
+        self.timestamp(me)
     }
 
     fn receive(
         &mut self,
         me: NodeId,
-        heard: &HybridTime,
+        remote: &HybridTime,
         wall: impl FnOnce() -> LocalTime,
     ) -> HybridTime {
-        self.push(Some((heard.time_ns, heard.count)), wall().as_nanos());
-        self.show(me)
+        self.advance(Some((remote.time_ns, remote.count)), wall().as_nanos());
+        self.timestamp(me)
     }
 
-    fn accepts(&self, _: &HybridTime, _: u32) -> bool {
+    fn is_valid_timestamp(&self, _: &HybridTime, _: u32) -> bool {
         true
     }
 }
 
 impl Timestamp for HybridTime {
-    fn claim(&self, other: &HybridTime) -> Option<Ordering> {
-        let shown = |time: &HybridTime| (time.time_ns, time.count);
-        match shown(self).cmp(&shown(other)) {
-            Ordering::Equal if self.by != other.by => None,
-            by_shown => Some(by_shown),
+    fn causal_cmp(&self, other: &HybridTime) -> Option<Ordering> {
+        let key = |time: &HybridTime| (time.time_ns, time.count);
+        match key(self).cmp(&key(other)) {
+            Ordering::Equal if self.node != other.node => None,
+            ordering => Some(ordering),
         }
     }
 }
 
 impl fmt::Display for HybridTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}+{}/{}", Millis(self.time_ns), self.count, self.by)
+        write!(f, "{}+{}/{}", Millis(self.time_ns), self.count, self.node)
     }
 }
 
@@ -124,27 +127,39 @@ mod tests {
         move || LocalTime::from_nanos(now)
     }
 
-    /// The four cases of a receipt.
+    /// Covers the four cases of the receive rule.
     #[test]
-    fn a_receipt_follows_the_published_cases() {
-        let heard = |time_ns, count, now| {
-            let mut clock = Hybrid {
+    fn receive_rule_matches_paper() {
+        let remote = |time_ns, count, now| {
+            let mut clock = HybridClock {
                 time_ns: 100,
                 count: 5,
             };
-            let by = NodeId(1);
-            let stamp = clock.receive(ME, &HybridTime { time_ns, count, by }, at(now));
+            let node = NodeId(1);
+            let stamp = clock.receive(
+                ME,
+                &HybridTime {
+                    time_ns,
+                    count,
+                    node,
+                },
+                at(now),
+            );
             (stamp.time_ns, stamp.count)
         };
-        assert_eq!(heard(100, 7, 50), (100, 8), "all equal");
-        assert_eq!(heard(90, 7, 50), (100, 6), "its own is ahead");
-        assert_eq!(heard(110, 7, 50), (110, 8), "the message is ahead");
-        assert_eq!(heard(110, 7, 120), (120, 0), "the wall clock is ahead");
+        assert_eq!(
+            remote(100, 7, 50),
+            (100, 8),
+            "local and remote times are equal"
+        );
+        assert_eq!(remote(90, 7, 50), (100, 6), "the local time is ahead");
+        assert_eq!(remote(110, 7, 50), (110, 8), "the remote time is ahead");
+        assert_eq!(remote(110, 7, 120), (120, 0), "the wall clock is ahead");
     }
 
     #[test]
-    fn a_step_follows_the_wall_clock_or_counts() {
-        let mut clock = Hybrid::new();
+    fn tick_uses_wall_clock_or_increments_counter() {
+        let mut clock = HybridClock::new();
         let mut tick = |now| clock.tick(ME, at(now)).to_string();
         assert_eq!(tick(1_000_000), "1ms+0/n0");
         assert_eq!(tick(1_000_000), "1ms+1/n0");
@@ -152,13 +167,21 @@ mod tests {
         assert_eq!(tick(1_500_000), "1.5ms+0/n0");
     }
 
-    /// What the network brought must not stop the process, or set it back.
+    /// A timestamp from the network must not cause a panic or move the clock backward.
     #[test]
-    fn extreme_readings_do_no_harm() {
-        let mut clock = Hybrid::new();
-        let by = NodeId(1);
+    fn extreme_timestamps_saturate() {
+        let mut clock = HybridClock::new();
+        let node = NodeId(1);
         for (time_ns, count) in [(i64::MAX, u32::MAX), (i64::MIN, u32::MAX)] {
-            let stamp = clock.receive(ME, &HybridTime { time_ns, count, by }, at(0));
+            let stamp = clock.receive(
+                ME,
+                &HybridTime {
+                    time_ns,
+                    count,
+                    node,
+                },
+                at(0),
+            );
             assert_eq!((stamp.time_ns, stamp.count), (i64::MAX, u32::MAX));
         }
     }

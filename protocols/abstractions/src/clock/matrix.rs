@@ -1,10 +1,13 @@
-//! Matrix clock: what every process is known to know.
+//! Matrix clock: each process tracks the latest known vector clock of every process.
 //!
-//! Source: Wuu and Bernstein, Efficient Solutions to the Replicated Log and Dictionary Problems (1984); Sarin and Lynch
-//! (1987). A process keeps a vector for every process: its own row is its vector clock, the others are the last that it
-//! has heard of. The smallest count in a column is what everybody is known to know: older things may be forgotten.
-//! Cost: up to N² numbers a message.
-//! Where it fails: one process that is silent holds the column back for ever.
+//! A process's own row is its vector clock. Every other row is the latest vector clock that it has learned for that
+//! process. The minimum of a column is the number of events that all processes are known to have seen. Those events are
+//! stable and can be garbage collected.
+//!
+//! * Sources: Wuu and Bernstein, *Efficient Solutions to the Replicated Log and Dictionary Problems* (1984); Sarin and
+//!   Lynch (1987).
+//! * Cost: up to N² integers per message.
+//! * Limitations: a single silent process prevents the column minimums from advancing.
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;
@@ -16,66 +19,69 @@ use sim_core::kernel::prelude::*;
 use super::vector::VectorTime;
 use super::{Clock, Timestamp};
 
-/// The clock of one process.
+/// The matrix clock of one process.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Matrix(Rows);
+pub struct MatrixClock(Rows);
 
-/// A vector for each process that was heard of, sorted by process.
+/// One vector clock per known process, sorted by node ID.
 type Rows = Vec<(NodeId, VectorTime)>;
 
-/// A matrix, and whose it is.
+/// A matrix clock timestamp.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct MatrixTime {
-    /// The process.
-    pub by: NodeId,
+    /// The process that created the timestamp.
+    pub node: NodeId,
     rows: Rows,
 }
 
-impl Matrix {
-    /// A clock that has counted nothing.
+impl MatrixClock {
+    /// Creates a clock with all entries at zero.
     #[must_use]
     pub const fn new() -> Self {
-        Matrix(Vec::new())
+        MatrixClock(Vec::new())
     }
 
-    /// How many events of `node` every process of a group of `nodes` is known to know of: nobody will ask for them again.
+    /// Returns the number of events at `node` that all `nodes` processes are known to have seen. No process will
+    /// request these events again.
     #[must_use]
-    pub fn stable(&self, node: NodeId, nodes: u32) -> u32 {
-        let known = |by| row(&self.0, by).map_or(0, |row| row.of(node));
+    pub fn stable_count(&self, node: NodeId, nodes: u32) -> u32 {
+        let known = |owner| row(&self.0, owner).map_or(0, |row| row.get(node));
         (0..nodes).map(NodeId).map(known).min().unwrap_or(0)
     }
 
-    fn row_mut(&mut self, by: NodeId) -> &mut VectorTime {
-        let place = match self.0.binary_search_by_key(&by, |(known, _)| *known) {
-            Ok(place) => place,
-            Err(place) => {
-                self.0.insert(place, (by, VectorTime::new()));
-                place
+    fn row_mut(&mut self, owner: NodeId) -> &mut VectorTime {
+        let index = match self.0.binary_search_by_key(&owner, |(known, _)| *known) {
+            Ok(index) => index,
+            Err(index) => {
+                self.0.insert(index, (owner, VectorTime::new()));
+                index
             }
         };
-        &mut self.0[place].1
+        &mut self.0[index].1
     }
 }
 
-fn row(rows: &Rows, by: NodeId) -> Option<&VectorTime> {
-    let place = rows.binary_search_by_key(&by, |(known, _)| *known).ok()?;
-    Some(&rows[place].1)
+fn row(rows: &Rows, owner: NodeId) -> Option<&VectorTime> {
+    let index = rows
+        .binary_search_by_key(&owner, |(known, _)| *known)
+        .ok()?;
+    Some(&rows[index].1)
 }
 
 impl MatrixTime {
-    /// The vector clock in it.
-    fn own(&self) -> Option<&VectorTime> {
-        row(&self.rows, self.by)
+    /// Returns the vector clock of the process that created the timestamp.
+    fn own_row(&self) -> Option<&VectorTime> {
+        row(&self.rows, self.node)
     }
 }
 
-impl Clock for Matrix {
+impl Clock for MatrixClock {
     type Time = MatrixTime;
 
     fn tick(&mut self, me: NodeId, _: impl FnOnce() -> LocalTime) -> MatrixTime {
-        self.row_mut(me).count(me);
+        self.row_mut(me).increment(me);
         MatrixTime {
-            by: me,
+            node: me,
             rows: self.0.clone(),
         }
     }
@@ -83,37 +89,38 @@ impl Clock for Matrix {
     fn receive(
         &mut self,
         me: NodeId,
-        heard: &MatrixTime,
+        remote: &MatrixTime,
         wall: impl FnOnce() -> LocalTime,
     ) -> MatrixTime {
-        if let Some(theirs) = heard.own() {
-            self.row_mut(me).merge(theirs);
+        if let Some(remote_row) = remote.own_row() {
+            self.row_mut(me).merge(remote_row);
         }
-        for (by, theirs) in &heard.rows {
-            self.row_mut(*by).merge(theirs);
+        for (owner, remote_row) in &remote.rows {
+            self.row_mut(*owner).merge(remote_row);
         }
         self.tick(me, wall)
     }
 
-    fn accepts(&self, heard: &MatrixTime, nodes: u32) -> bool {
-        let sorted = heard.rows.windows(2).all(|two| two[0].0 < two[1].0);
-        let fits = |(by, row): &(NodeId, VectorTime)| by.0 < nodes && row.is_of(nodes);
-        sorted && heard.rows.iter().all(fits)
+    fn is_valid_timestamp(&self, remote: &MatrixTime, nodes: u32) -> bool {
+        let sorted = remote.rows.windows(2).all(|pair| pair[0].0 < pair[1].0);
+        let is_valid_row =
+            |(owner, row): &(NodeId, VectorTime)| owner.0 < nodes && row.is_valid_for(nodes);
+        sorted && remote.rows.iter().all(is_valid_row)
     }
 }
 
 impl Timestamp for MatrixTime {
-    fn claim(&self, other: &MatrixTime) -> Option<Ordering> {
-        self.own()?.compare(other.own()?)
+    fn causal_cmp(&self, other: &MatrixTime) -> Option<Ordering> {
+        self.own_row()?.compare(other.own_row()?)
     }
 }
 
-/// Row by row: `n0[n0:2, n1:1] n1[n1:1]`.
+/// Formats the matrix row by row: `n0[n0:2, n1:1] n1[n1:1]`.
 impl fmt::Display for MatrixTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (place, (by, row)) in self.rows.iter().enumerate() {
-            let gap = if place == 0 { "" } else { " " };
-            write!(f, "{gap}{by}{row}")?;
+        for (index, (owner, row)) in self.rows.iter().enumerate() {
+            let separator = if index == 0 { "" } else { " " };
+            write!(f, "{separator}{owner}{row}")?;
         }
         Ok(())
     }
@@ -128,38 +135,50 @@ mod tests {
         LocalTime::default()
     }
 
-    /// 0 tells 1, and 1 answers: then 0 knows that 1 knows.
+    /// Node 0 sends a message and node 1 replies. Node 0 then knows that node 1 has seen the message.
     #[test]
-    fn knows_what_others_know() {
+    fn events_become_stable_once_all_nodes_saw_them() {
         let (a, b) = (NodeId(0), NodeId(1));
-        let (mut at_a, mut at_b) = (Matrix::new(), Matrix::new());
-        let told = at_a.tick(a, wall);
-        assert_eq!(at_a.stable(a, 2), 0, "nobody has said that it knows");
-        let heard = at_b.receive(b, &told, wall);
-        assert_eq!(heard.to_string(), "n0[n0:1] n1[n0:1, n1:1]");
-        assert_eq!(at_b.stable(a, 2), 1, "both know: one of them is this one");
-        let answer = at_b.tick(b, wall);
-        at_a.receive(a, &answer, wall);
-        assert_eq!((at_a.stable(a, 2), at_a.stable(b, 2)), (1, 2));
-        assert_eq!(at_a.stable(a, 3), 0, "a third has said nothing");
+        let (mut at_a, mut at_b) = (MatrixClock::new(), MatrixClock::new());
+        let sent = at_a.tick(a, wall);
+        assert_eq!(
+            at_a.stable_count(a, 2),
+            0,
+            "node 1 has not confirmed the event"
+        );
+        let remote = at_b.receive(b, &sent, wall);
+        assert_eq!(remote.to_string(), "n0[n0:1] n1[n0:1, n1:1]");
+        assert_eq!(
+            at_b.stable_count(a, 2),
+            1,
+            "node 1 knows that both nodes have seen the event"
+        );
+        let reply = at_b.tick(b, wall);
+        at_a.receive(a, &reply, wall);
+        assert_eq!((at_a.stable_count(a, 2), at_a.stable_count(b, 2)), (1, 2));
+        assert_eq!(
+            at_a.stable_count(a, 3),
+            0,
+            "node 2 has not confirmed the event"
+        );
     }
 
     #[test]
-    fn its_own_row_is_a_vector_clock() {
-        let (mut one, mut two) = (Matrix::new(), Matrix::new());
-        let (a, b) = (one.tick(NodeId(0), wall), two.tick(NodeId(1), wall));
-        assert_eq!(a.claim(&b), None);
-        let c = two.receive(NodeId(1), &a, wall);
-        assert_eq!(a.claim(&c), Some(Ordering::Less));
-        assert_eq!(b.claim(&c), Some(Ordering::Less));
+    fn own_row_is_a_vector_clock() {
+        let (mut one, mut pair) = (MatrixClock::new(), MatrixClock::new());
+        let (a, b) = (one.tick(NodeId(0), wall), pair.tick(NodeId(1), wall));
+        assert_eq!(a.causal_cmp(&b), None);
+        let c = pair.receive(NodeId(1), &a, wall);
+        assert_eq!(a.causal_cmp(&c), Some(Ordering::Less));
+        assert_eq!(b.causal_cmp(&c), Some(Ordering::Less));
     }
 
     #[test]
-    fn rows_that_do_not_fit_the_group_are_not_accepted() {
-        let mut clock = Matrix::new();
+    fn rejects_unknown_nodes_and_unsorted_rows() {
+        let mut clock = MatrixClock::new();
         let mut stamp = clock.tick(NodeId(2), wall);
-        assert!(clock.accepts(&stamp, 3) && !clock.accepts(&stamp, 2));
+        assert!(clock.is_valid_timestamp(&stamp, 3) && !clock.is_valid_timestamp(&stamp, 2));
         stamp.rows.push((NodeId(1), VectorTime::new()));
-        assert!(!clock.accepts(&stamp, 3), "not sorted");
+        assert!(!clock.is_valid_timestamp(&stamp, 3), "rows are not sorted");
     }
 }

@@ -1,7 +1,8 @@
-//! Logical time: clocks as small values.
+//! Logical clocks and their timestamps.
 //!
-//! A [`Clock`] is the rule by which a process stamps its events, a [`Timestamp`] what it puts on them. A stamp claims that
-//! one event came before another, or that neither can have caused the other; [`property`] holds that against the truth.
+//! A [`Clock`] assigns a [`Timestamp`] to each event of a process. Comparing two timestamps reports the events as
+//! either ordered or concurrent. The checkers in [`property`] compare that result with the actual happened-before
+//! relation.
 
 mod any;
 mod hybrid;
@@ -22,38 +23,41 @@ use sim_core::kernel::port::Payload;
 use sim_core::kernel::time::LocalTime;
 
 pub use any::{AnyClock, AnyTime, ClockKind};
-pub use hybrid::{Hybrid, HybridTime};
-pub use lamport::{Lamport, LamportTime};
-pub use matrix::{Matrix, MatrixTime};
-pub use port::{Clocked, Said, Timed};
-pub use vector::{Vector, VectorTime};
+pub use hybrid::{HybridClock, HybridTime};
+pub use lamport::{LamportClock, LamportTime};
+pub use matrix::{MatrixClock, MatrixTime};
+pub use port::{Clocked, Indication, Timed};
+pub use vector::{VectorClock, VectorTime};
 pub use version_vector::VersionVector;
-pub use wall::{Millis, Wall, WallTime};
+pub use wall::{Millis, WallClock, WallTime};
 
-/// A clock of one process: every event of the process gets a stamp.
+/// A per-process clock that assigns a timestamp to each event.
 pub trait Clock: Clone + Eq + Hash + Debug + 'static {
-    /// What it stamps events with.
+    /// The timestamp type.
     type Time: Timestamp;
 
-    /// Stamps an event of the process `me`: a local step, or one that sends. `wall` reads its wall clock.
+    /// Returns the timestamp for a local event or a send event at process `me`. `wall` reads the process's wall clock.
     fn tick(&mut self, me: NodeId, wall: impl FnOnce() -> LocalTime) -> Self::Time;
 
-    /// Stamps the receipt of a message whose sending was stamped `heard`.
+    /// Returns the timestamp for the receipt of a message that was sent with timestamp `remote`.
     fn receive(
         &mut self,
         me: NodeId,
-        heard: &Self::Time,
+        remote: &Self::Time,
         wall: impl FnOnce() -> LocalTime,
     ) -> Self::Time;
 
-    /// False for a stamp that no honest process of a group of `nodes` makes with such a clock: it is not to be heard.
-    fn accepts(&self, heard: &Self::Time, nodes: u32) -> bool;
+    /// Returns whether a correct process in a cluster of `nodes` processes could have created this timestamp. Do not
+    /// pass invalid timestamps to [`Clock::receive`].
+    fn is_valid_timestamp(&self, remote: &Self::Time, nodes: u32) -> bool;
 }
 
-/// What a clock puts on an event. [`Ord`] puts all stamps into one order, for tables and for breaking ties; it claims
-/// nothing.
+/// The timestamp of an event. [`Ord`] is a total order for map keys and tie-breaking, and does not imply causality.
 pub trait Timestamp: Payload {
-    /// What the two stamps claim: `Less` that this event came before the other one and may have caused it, `Equal` that it
-    /// is the same one, `None` that neither may have caused the other.
-    fn claim(&self, other: &Self) -> Option<Ordering>;
+    /// Returns the causal order that the two timestamps imply:
+    ///
+    /// * `Some(Less)`: this event precedes the other one and may have caused it. `Some(Greater)` is the reverse.
+    /// * `Some(Equal)`: both timestamps belong to the same event.
+    /// * `None`: the events are concurrent.
+    fn causal_cmp(&self, other: &Self) -> Option<Ordering>;
 }

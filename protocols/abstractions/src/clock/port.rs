@@ -1,4 +1,4 @@
-//! The port of a multicast whose events bear stamps.
+//! The port of a multicast that timestamps its broadcast and delivery events.
 
 use core::fmt;
 use core::marker::PhantomData;
@@ -7,14 +7,14 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
 use super::Timestamp;
-use crate::multicast::{Cast, Deliver};
+use crate::multicast::{Broadcast, Deliver};
 
-/// A payload with the stamp of its cast: what the layer puts on the wire.
+/// The wire message: a payload and the timestamp of its broadcast.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Timed<P, T> {
-    /// When it was cast.
+    /// The timestamp of the broadcast event.
     pub at: T,
-    /// What was cast.
+    /// The application payload.
     pub payload: P,
 }
 
@@ -24,48 +24,68 @@ impl<P: fmt::Display, T: fmt::Display> fmt::Display for Timed<P, T> {
     }
 }
 
-/// Indication: the stamp of an event. Casts and deliveries are the events that have one.
+/// An indication that reports a broadcast or a delivery together with its timestamp.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Said<P, T> {
-    /// What this process was asked to cast bears this stamp.
+pub enum Indication<P, T> {
+    /// This process broadcast a payload with this timestamp.
     Cast(Timed<P, T>),
-    /// A message was delivered.
+    /// This process delivered a message.
     Delivered {
-        /// The message.
+        /// The delivered message.
         message: Deliver<P>,
-        /// The stamp of this delivery.
-        at: T,
-        /// The stamp of its cast.
-        cast: T,
+        /// The timestamp of the delivery event.
+        timestamp: T,
+        /// The timestamp of the corresponding broadcast event.
+        sent_at: T,
     },
 }
 
-impl<P, T> Said<P, T> {
-    /// The stamp of the event.
-    pub const fn at(&self) -> &T {
+impl<P, T> Indication<P, T> {
+    /// Returns the timestamp of the event.
+    pub const fn timestamp(&self) -> &T {
         match self {
-            Said::Cast(Timed { at, .. }) | Said::Delivered { at, .. } => at,
+            Indication::Cast(Timed { at: timestamp, .. })
+            | Indication::Delivered { timestamp, .. } => timestamp,
         }
     }
 }
 
-impl<P: fmt::Display, T: fmt::Display> fmt::Display for Said<P, T> {
+impl<P: fmt::Display, T: fmt::Display> fmt::Display for Indication<P, T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Said::Cast(Timed { at, payload }) => write!(f, "{payload} cast at {at}"),
-            Said::Delivered { message, at, cast } => write!(f, "{message} at {at}, cast at {cast}"),
+            Indication::Cast(Timed {
+                at: timestamp,
+                payload,
+            }) => write!(f, "{payload} cast at {timestamp}"),
+            Indication::Delivered {
+                message,
+                timestamp,
+                sent_at,
+            } => write!(f, "{message} at {timestamp}, cast at {sent_at}"),
         }
     }
 }
 
-/// A multicast of `P` with the guarantee `G` whose events bear stamps of the type `T`.
+/// The port of a multicast with payload type `P`, timestamp type `T` and guarantee `G`.
+///
+/// # Examples
+///
+/// ```
+/// use abstractions::clock::{AnyClock, AnyTime, Clock, ClockKind, Indication, Timed};
+/// use sim_core::kernel::prelude::*;
+///
+/// // Node 0 broadcasts 7 as its first event.
+/// let at = AnyClock::new(ClockKind::Lamport).tick(NodeId(0), LocalTime::default);
+/// let indication: Indication<u32, AnyTime> = Indication::Cast(Timed { at: at.clone(), payload: 7 });
+/// assert_eq!(at.to_string(), "1/n0");
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Clocked<P, T, G> {
     multicast: PhantomData<fn() -> (P, G)>,
-    stamps: PhantomData<fn() -> T>,
+    timestamps: PhantomData<fn() -> T>,
 }
 
 impl<P: Payload, T: Timestamp, G: Guarantee> Port for Clocked<P, T, G> {
-    type Request = Cast<P>;
-    type Indication = Said<P, T>;
+    type Request = Broadcast<P>;
+    type Indication = Indication<P, T>;
 }

@@ -1,10 +1,12 @@
-//! Version vector: which writes to a replicated object a value has seen.
+//! Version vector: the set of writes that a version of a replicated object reflects.
 //!
-//! Source: Parker et al., Detection of Mutual Inconsistency in Distributed Systems (1983). The value is that of a vector
-//! clock and the rule is another: a write counts, and hearing of one does not. So a version is older than another if and
-//! only if the other was written with it in sight; of concurrent versions neither may be dropped.
-//! Cost: a number for each process that ever wrote.
-//! Where it fails: two clients that write through one process look like one writer who has seen both.
+//! A version vector has the same representation as a vector clock, but only writes increment it. Receiving a version
+//! does not. One version is therefore older than another if and only if the newer one was written with knowledge of it.
+//! Concurrent versions conflict, and neither may be discarded.
+//!
+//! * Source: Parker et al., *Detection of Mutual Inconsistency in Distributed Systems* (1983).
+//! * Cost: one integer for each process that has ever written.
+//! * Limitations: concurrent writes by two clients through the same process appear to be sequential.
 
 use core::cmp::Ordering;
 use core::fmt;
@@ -14,34 +16,36 @@ use sim_core::kernel::prelude::*;
 
 use super::vector::VectorTime;
 
-/// How many writes of each process are known.
+/// The number of known writes per process.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct VersionVector(VectorTime);
 
 impl VersionVector {
-    /// The vector before any write.
+    /// Creates a version vector with no writes.
     #[must_use]
     pub const fn new() -> Self {
         VersionVector(VectorTime::new())
     }
 
-    /// One more write by `node`.
-    pub fn write(&mut self, node: NodeId) {
-        self.0.count(node);
+    /// Records a write by `node`.
+    pub fn record_write(&mut self, node: NodeId) {
+        self.0.increment(node);
     }
 
-    /// Knows all that `other` knows, too.
+    /// Adds all writes that `other` contains.
     pub fn merge(&mut self, other: &VersionVector) {
         self.0.merge(&other.0);
     }
 
-    /// Which one knows more; `None` if each knows a write that the other does not.
+    /// Compares two versions. Returns `None` if they are concurrent, that is, if each contains a write that the other
+    /// lacks.
     #[must_use]
     pub fn compare(&self, other: &VersionVector) -> Option<Ordering> {
         self.0.compare(&other.0)
     }
 
-    /// False for what no honest process sends: then the comparisons mean nothing.
+    /// Returns whether the entries are sorted and unique, as they are for every correct process. Comparisons of
+    /// malformed vectors are meaningless.
     #[must_use]
     pub fn is_well_formed(&self) -> bool {
         self.0.is_well_formed()
@@ -60,10 +64,12 @@ mod tests {
     use alloc::string::ToString;
 
     #[test]
-    fn tells_older_from_concurrent() {
+    fn distinguishes_ordered_from_concurrent_versions() {
         let version = |writes: &[u32]| {
             let mut version = VersionVector::new();
-            writes.iter().for_each(|node| version.write(NodeId(*node)));
+            writes
+                .iter()
+                .for_each(|node| version.record_write(NodeId(*node)));
             version
         };
         let (a, ab, aab) = (version(&[1]), version(&[1, 2]), version(&[2, 1, 1]));

@@ -1,8 +1,10 @@
-//! The wall clock as a clock of events: the lesson that it is none.
+//! Wall-clock timestamps, which demonstrate why physical time cannot replace a logical clock.
 //!
-//! Readings fit causality only as long as no clock is behind another by more than a message takes, and none is set back
-//! (Lamport 1978 gives the condition). Events of a process within one reading get the nanoseconds after it, so that they
-//! have an order at least. Cost: a reading a message.
+//! Wall-clock timestamps respect causality only if the clock skew is smaller than the message delay and no clock is set
+//! back (Lamport 1978). If several events at a process have the same clock reading, they get consecutive nanoseconds,
+//! so that they remain ordered.
+//!
+//! Cost: one clock reading per message.
 
 use core::cmp::Ordering;
 use core::fmt;
@@ -12,66 +14,67 @@ use sim_core::kernel::prelude::*;
 
 use super::{Clock, Timestamp};
 
-/// The wall clock of one process. It hears nothing, and remembers its last reading alone.
+/// A clock that timestamps events with the local wall clock. It ignores received timestamps and stores only its last
+/// reading.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Wall {
-    read_ns: i64,
-    /// How many events had this reading before.
+pub struct WallClock {
+    last_reading_ns: i64,
+    /// The number of earlier events with the same reading.
     count: i64,
 }
 
-/// A reading, and whose it is. [`Ord`] is by reading, then by process.
+/// A wall-clock timestamp. [`Ord`] compares the time, then the node ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct WallTime {
-    /// The reading, in nanoseconds.
+    /// The clock reading, in nanoseconds.
     pub time_ns: i64,
-    /// The process.
-    pub by: NodeId,
+    /// The process that created the timestamp.
+    pub node: NodeId,
 }
 
-impl Clock for Wall {
+impl Clock for WallClock {
     type Time = WallTime;
 
-    fn tick(&mut self, by: NodeId, wall: impl FnOnce() -> LocalTime) -> WallTime {
+    fn tick(&mut self, node: NodeId, wall: impl FnOnce() -> LocalTime) -> WallTime {
         let now_ns = wall().as_nanos();
-        let count = if now_ns == self.read_ns {
+        let count = if now_ns == self.last_reading_ns {
             self.count + 1
         } else {
             0
         };
-        *self = Wall {
-            read_ns: now_ns,
+        *self = WallClock {
+            last_reading_ns: now_ns,
             count,
         };
         let time_ns = now_ns.saturating_add(count);
-        WallTime { time_ns, by }
+        WallTime { time_ns, node }
     }
 
     fn receive(&mut self, me: NodeId, _: &WallTime, wall: impl FnOnce() -> LocalTime) -> WallTime {
         self.tick(me, wall)
     }
 
-    fn accepts(&self, _: &WallTime, _: u32) -> bool {
+    fn is_valid_timestamp(&self, _: &WallTime, _: u32) -> bool {
         true
     }
 }
 
 impl Timestamp for WallTime {
-    fn claim(&self, other: &WallTime) -> Option<Ordering> {
+    fn causal_cmp(&self, other: &WallTime) -> Option<Ordering> {
         match self.time_ns.cmp(&other.time_ns) {
-            Ordering::Equal if self.by != other.by => None,
-            by_reading => Some(by_reading),
+            Ordering::Equal if self.node != other.node => None,
+            ordering => Some(ordering),
         }
     }
 }
 
 impl fmt::Display for WallTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", Millis(self.time_ns), self.by)
+        write!(f, "{}/{}", Millis(self.time_ns), self.node)
     }
 }
 
-/// Nanoseconds as they are read beside a trace: in ms, to the last digit that is not 0.
+/// A time in nanoseconds that is displayed in milliseconds, exactly and without trailing zeros.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Millis(pub i64);
 
@@ -79,12 +82,12 @@ impl fmt::Display for Millis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (sign, ns) = (if self.0 < 0 { "-" } else { "" }, self.0.unsigned_abs());
         write!(f, "{sign}{}", ns / 1_000_000)?;
-        let (mut below, mut digits) = (ns % 1_000_000, 6);
-        if below > 0 {
-            while below % 10 == 0 {
-                (below, digits) = (below / 10, digits - 1);
+        let (mut fraction, mut digits) = (ns % 1_000_000, 6);
+        if fraction > 0 {
+            while fraction % 10 == 0 {
+                (fraction, digits) = (fraction / 10, digits - 1);
             }
-            write!(f, ".{below:0digits$}")?;
+            write!(f, ".{fraction:0digits$}")?;
         }
         f.write_str("ms")
     }
@@ -96,26 +99,30 @@ mod tests {
     use alloc::string::ToString;
 
     #[test]
-    fn is_read_and_hears_nothing() {
+    fn ignores_received_timestamps() {
         let at = LocalTime::from_nanos;
-        let (mut clock, me) = (Wall::default(), NodeId(0));
-        let sent = Wall::default().tick(NodeId(1), || at(1_000));
+        let (mut clock, me) = (WallClock::default(), NodeId(0));
+        let sent = WallClock::default().tick(NodeId(1), || at(1_000));
         let received = clock.receive(me, &sent, || at(700));
         assert_eq!(
             received,
             WallTime {
                 time_ns: 700,
-                by: me
+                node: me
             }
         );
-        assert_eq!(sent.claim(&received), Some(Ordering::Greater));
+        assert_eq!(sent.causal_cmp(&received), Some(Ordering::Greater));
         let next = clock.tick(me, || at(700));
-        assert_eq!(next.time_ns, 701, "another event within the same reading");
-        assert_eq!(clock.tick(me, || at(500)).time_ns, 500, "set back");
+        assert_eq!(next.time_ns, 701, "a second event with the same reading");
+        assert_eq!(
+            clock.tick(me, || at(500)).time_ns,
+            500,
+            "the wall clock was set back"
+        );
     }
 
     #[test]
-    fn readings_are_written_in_milliseconds_and_exactly() {
+    fn displays_exact_milliseconds() {
         for (ns, text) in [
             (700_000_000, "700ms"),
             (1_090_500_001, "1090.500001ms"),

@@ -1,4 +1,4 @@
-//! Consensus: processes that propose different values decide on one of them.
+//! Consensus: each process proposes a value, and all processes decide on one of the proposed values.
 
 mod port;
 pub mod property;

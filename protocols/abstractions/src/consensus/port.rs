@@ -1,4 +1,4 @@
-//! The port of consensus (CGR ch. 5).
+//! The consensus port (Cachin, Guerraoui and Rodrigues, chapter 5).
 
 use core::fmt;
 use core::marker::PhantomData;
@@ -6,7 +6,7 @@ use core::marker::PhantomData;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-/// Request of consensus: `<c, Propose | v>`. A process proposes once; what it proposes later is ignored.
+/// A request to propose a value: `<c, Propose | v>`. Only the first proposal of a process counts.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Propose<V>(pub V);
 
@@ -16,7 +16,8 @@ impl<V: fmt::Display> fmt::Display for Propose<V> {
     }
 }
 
-/// Indication of consensus: `<c, Decide | v>`. Who recovers from a crash and had decided says so again at once.
+/// An indication of the decided value: `<c, Decide | v>`. A process that decided before a crash repeats this indication
+/// immediately after it restarts.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Decide<V>(pub V);
 
@@ -26,12 +27,12 @@ impl<V: fmt::Display> fmt::Display for Decide<V> {
     }
 }
 
-/// One of two values.
+/// A value in binary consensus.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Bit {
-    /// 0.
+    /// The value 0.
     Zero,
-    /// 1.
+    /// The value 1.
     One,
 }
 
@@ -44,7 +45,19 @@ impl fmt::Display for Bit {
     }
 }
 
-/// One decision on a value `V`, with the guarantee `G`.
+/// The port of a single consensus instance with value type `V` and guarantee `G`.
+///
+/// # Examples
+///
+/// ```
+/// use abstractions::consensus::{Consensus, Decide, Propose, Uniform};
+/// use sim_core::kernel::prelude::*;
+///
+/// // If every process proposes 7, then 7 is the only valid decision.
+/// let request: Req<Consensus<u32, Uniform>> = Propose(7);
+/// let indication: Ind<Consensus<u32, Uniform>> = Decide(request.0);
+/// assert_eq!(indication.to_string(), "Decide 7");
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Consensus<V, G>(PhantomData<fn() -> (V, G)>);
 
@@ -53,11 +66,11 @@ impl<V: Payload, G: Guarantee> Port for Consensus<V, G> {
     type Indication = Decide<V>;
 }
 
-/// Uniform consensus, CGR module 5.2: not even who crashes has decided differently.
+/// Uniform consensus, CGR module 5.2: no two processes decide differently, even if one of them later crashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Uniform;
 
-/// Randomized consensus, CGR section 5.5: everybody decides with probability 1.
+/// Randomized consensus, CGR §5.5: every correct process decides with probability 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Randomized;
 

@@ -1,6 +1,6 @@
-//! Failure detectors (CGR ch. 2.6): who has crashed, as far as one can tell from silence.
+//! Failure detectors, which report the processes that appear to have crashed (Cachin, Guerraoui and Rodrigues, §2.6).
 
 mod port;
 pub mod property;
 
-pub use port::{Accurate, Detector, EventuallyAccurate, Opinion};
+pub use port::{Accurate, Detector, DetectorEvent, EventuallyAccurate};

@@ -1,4 +1,4 @@
-//! The port of a failure detector (CGR ch. 2.6): nobody asks it for anything, it says whom it suspects.
+//! The failure detector port (Cachin, Guerraoui and Rodrigues, §2.6). It has no requests, only indications.
 
 use core::fmt;
 use core::marker::PhantomData;
@@ -6,32 +6,51 @@ use core::marker::PhantomData;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-/// Indication: what a detector thinks of a process.
+/// An indication that the detector started or stopped suspecting a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Opinion {
-    /// It has crashed: `<P, Crash | p>` of a perfect detector, which never takes it back, and `<◇P, Suspect | p>` of an
-    /// eventually perfect one, which may.
+pub enum DetectorEvent {
+    /// The detector suspects that the process has crashed. For a perfect detector, this is `<P, Crash | p>` and is
+    /// final. For an eventually perfect detector, it is `<◇P, Suspect | p>` and can be revoked.
     Suspect(NodeId),
-    /// It is alive after all: `<◇P, Restore | p>`.
+    /// The detector no longer suspects the process: `<◇P, Restore | p>`.
     Restore(NodeId),
 }
 
-impl fmt::Display for Opinion {
+impl fmt::Display for DetectorEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Opinion::Suspect(node) => write!(f, "Suspect {node}"),
-            Opinion::Restore(node) => write!(f, "Restore {node}"),
+            DetectorEvent::Suspect(node) => write!(f, "Suspect {node}"),
+            DetectorEvent::Restore(node) => write!(f, "Restore {node}"),
         }
     }
 }
 
-/// A failure detector with the guarantee `G`.
+/// The port of a failure detector with guarantee `G`.
+///
+/// # Examples
+///
+/// ```
+/// use std::collections::BTreeSet;
+///
+/// use abstractions::detector::DetectorEvent;
+/// use sim_core::kernel::prelude::*;
+///
+/// // Track the set of suspected processes.
+/// let mut suspected = BTreeSet::new();
+/// for event in [DetectorEvent::Suspect(NodeId(1)), DetectorEvent::Suspect(NodeId(2)), DetectorEvent::Restore(NodeId(1))] {
+///     match event {
+///         DetectorEvent::Suspect(node) => suspected.insert(node),
+///         DetectorEvent::Restore(node) => suspected.remove(&node),
+///     };
+/// }
+/// assert_eq!(suspected, BTreeSet::from([NodeId(2)]));
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Detector<G>(PhantomData<fn() -> G>);
 
 impl<G: Guarantee> Port for Detector<G> {
     type Request = Never;
-    type Indication = Opinion;
+    type Indication = DetectorEvent;
 }
 
 /// The perfect failure detector P, CGR module 2.6: strong completeness, strong accuracy.

@@ -1,6 +1,6 @@
-//! Mutual exclusion: a critical section that at most one process is in.
+//! Mutual exclusion: at most one process is in the critical section at a time.
 
 mod port;
 pub mod property;
 
-pub use port::{Demand, Exclusion, Notice};
+pub use port::{Exclusion, ExclusionIndication, ExclusionRequest};

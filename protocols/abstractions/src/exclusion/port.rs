@@ -1,52 +1,69 @@
-//! The port of mutual exclusion.
+//! The mutual exclusion port: entering and leaving the critical section.
 
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-/// Request of mutual exclusion (Coulouris et al. 2011, 15.2: `enter()` and `exit()`).
+/// A request to enter or leave the critical section (`enter()` and `exit()` in Coulouris et al. 2011, §15.2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Demand {
-    /// Ask to enter the critical section: answered by [`Notice::Entered`] some day. Who has asked already, or is inside, asks in
-    /// vain.
+pub enum ExclusionRequest {
+    /// Requests entry to the critical section. [`ExclusionIndication::Entered`] follows eventually. Ignored if the
+    /// process is already waiting or in the critical section.
     Enter,
-    /// Leave it: answered by [`Notice::Exited`] at once. Who is not inside asks in vain.
+    /// Leaves the critical section. [`ExclusionIndication::Exited`] follows immediately. Ignored if the process is not
+    /// in the critical section.
     Exit,
 }
 
-impl fmt::Display for Demand {
+impl fmt::Display for ExclusionRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Demand::Enter => "Enter",
-            Demand::Exit => "Exit",
+            ExclusionRequest::Enter => "Enter",
+            ExclusionRequest::Exit => "Exit",
         })
     }
 }
 
-/// Indication of mutual exclusion. A process is inside from `Entered` to the next `Exited`.
+/// An indication that the process entered or left the critical section.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Notice {
-    /// The process is in the critical section now.
+pub enum ExclusionIndication {
+    /// The process is now in the critical section. It remains there until the next `Exited`.
     Entered,
-    /// It has left.
+    /// The process has left the critical section.
     Exited,
 }
 
-impl fmt::Display for Notice {
+impl fmt::Display for ExclusionIndication {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Notice::Entered => "Entered",
-            Notice::Exited => "Exited",
+            ExclusionIndication::Entered => "Entered",
+            ExclusionIndication::Exited => "Exited",
         })
     }
 }
 
-/// Mutual exclusion: a critical section that at most one process is in.
+/// The port of a mutual exclusion protocol.
+///
+/// # Examples
+///
+/// ```
+/// use abstractions::exclusion::{ExclusionRequest, ExclusionIndication};
+///
+/// /// Returns the next request of a process that repeatedly enters and leaves the critical section.
+/// fn respond(indication: ExclusionIndication) -> ExclusionRequest {
+///     match indication {
+///         ExclusionIndication::Entered => ExclusionRequest::Exit,
+///         ExclusionIndication::Exited => ExclusionRequest::Enter,
+///     }
+/// }
+///
+/// assert_eq!(respond(ExclusionIndication::Entered), ExclusionRequest::Exit);
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Exclusion;
 
 impl Port for Exclusion {
-    type Request = Demand;
-    type Indication = Notice;
+    type Request = ExclusionRequest;
+    type Indication = ExclusionIndication;
 }

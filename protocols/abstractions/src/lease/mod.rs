@@ -1,6 +1,6 @@
-//! Leases: at most one process at a time, for a limited time.
+//! Leases: time-limited locks that at most one process holds at a time.
 
 mod port;
 pub mod property;
 
-pub use port::{Demand, Lease, Notice};
+pub use port::{Indication, Lease, Request};

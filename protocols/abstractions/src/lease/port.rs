@@ -1,55 +1,74 @@
-//! The port of a lease.
+//! The lease port: requests to acquire and release a lease, and indications of its state.
 
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-/// Request of a lease.
+/// A request to acquire or release the lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Demand {
-    /// Ask for the lease: answered by [`Notice::Acquired`] some day, unless it is given up before. Who has asked already,
-    /// or holds the lease, asks in vain.
+pub enum Request {
+    /// Requests the lease. [`Indication::Acquired`] follows eventually, unless the request is canceled first. Ignored
+    /// if the process already holds the lease or is waiting for it.
     Acquire,
-    /// Give the lease up, or the wish for it: answered by [`Notice::Released`] at once, if there is anything to give up.
+    /// Releases the lease or cancels a pending request. In both cases, [`Indication::Released`] follows immediately.
+    /// Ignored otherwise.
     Release,
 }
 
-impl fmt::Display for Demand {
+impl fmt::Display for Request {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Demand::Acquire => "Acquire",
-            Demand::Release => "Release",
+            Request::Acquire => "Acquire",
+            Request::Release => "Release",
         })
     }
 }
 
-/// Indication of a lease. A process holds it from `Acquired` to the next `Expired` or `Released`.
+/// A change in the state of the lease. A process holds the lease from `Acquired` until the next `Expired` or
+/// `Released`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Notice {
-    /// The process holds the lease now.
+pub enum Indication {
+    /// The process now holds the lease.
     Acquired,
-    /// Its time is over.
+    /// The lease expired.
     Expired,
-    /// The process gave it up, or no longer wants it.
+    /// The process released the lease or canceled its request.
     Released,
 }
 
-impl fmt::Display for Notice {
+impl fmt::Display for Indication {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Notice::Acquired => "Acquired",
-            Notice::Expired => "Expired",
-            Notice::Released => "Released",
+            Indication::Acquired => "Acquired",
+            Indication::Expired => "Expired",
+            Indication::Released => "Released",
         })
     }
 }
 
-/// A lease.
+/// The port of a lease protocol.
+///
+/// # Examples
+///
+/// ```
+/// use abstractions::lease::Indication;
+///
+/// /// Returns whether the process holds the lease after an indication.
+/// fn holds(indication: Indication) -> bool {
+///     match indication {
+///         Indication::Acquired => true,
+///         Indication::Expired | Indication::Released => false,
+///     }
+/// }
+///
+/// assert!(holds(Indication::Acquired));
+/// assert!(!holds(Indication::Expired));
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Lease;
 
 impl Port for Lease {
-    type Request = Demand;
-    type Indication = Notice;
+    type Request = Request;
+    type Indication = Indication;
 }

@@ -1,163 +1,174 @@
-//! Any link, chosen at run time: one type for all of them, so that a protocol above is compiled once.
+//! A link that is selected at run time. Using one type for all links means that the protocol above is compiled only
+//! once.
 //!
-//! Either nothing lies between the protocol and the network, which is taken to be as good as one likes, as textbooks do. Or links
-//! are built: these carry messages of any type and are compiled once themselves. What has a type is opened here, at their edge.
+//! There are two modes. In the first, messages go directly to the network, which is assumed to provide the required
+//! guarantee, as in textbooks. In the second, a stack of link layers implements the guarantee. Those layers carry
+//! type-erased messages, so they are also compiled only once. This module converts between typed and type-erased
+//! messages.
 //!
-//! What it costs and where it fails is told by the layers that were chosen. What it *offers* is taken on trust: whoever builds it
-//! has checked that the choice is good enough for the guarantee it is given the name of.
+//! The selected layers determine the cost and the limitations. The guarantee is not checked: the caller must select
+//! layers that provide it.
 
 use alloc::boxed::Box;
 use core::fmt;
 use core::marker::PhantomData;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use sim_core::kernel::canonical::uncounted;
-use sim_core::kernel::disk::Pair;
+use sim_core::kernel::canonical::serialize_framed;
+use sim_core::kernel::disk::DiskPair;
 use sim_core::kernel::prelude::*;
 
+use super::any_message::AnyMessage;
+use super::arq::{Retransmit, UNEXPECTED_FRAME};
 use super::authenticated::Keyring;
-use super::body::Body;
-use super::chosen::{AnyFrame, Chosen, LinkChoice};
-use super::exchange::{MISPLACED, Retransmit};
+use super::configured::{AnyFrame, ConfiguredLink, LinkConfig};
 use super::flooding::Ttl;
-use super::kept::{Keep, Kept};
-use super::routed::{Hop, Routed};
+use super::routing::{Hop, RoutingLayer};
+use super::storage::{LinkStorage, LinkWrite};
 
-/// One process's end of any link that goes by the guarantee `Q`.
+/// One endpoint of a link that is selected at run time and is declared to provide the guarantee `Q`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct AnyLink<M, Q> {
-    /// Nothing, if the network is taken as it is.
-    built: Option<Box<Layers>>,
-    carries: PhantomData<fn() -> (M, Q)>,
+    /// The link layers, or `None` if messages go directly to the network.
+    layers: Option<Box<Layers>>,
+    marker: PhantomData<fn() -> (M, Q)>,
 }
 
-/// What is built: a link between neighbours, or between all if messages are flooded.
-type Layers = Stack<Chosen, Routed>;
+/// A link layer on top of a routing layer, which either reaches only neighbors or floods messages to all nodes.
+type Layers = Stack<ConfiguredLink, RoutingLayer>;
 
 impl<M, Q> AnyLink<M, Q> {
-    /// The link of the process that owns `keys`, which only an authenticated one looks at.
+    /// Creates the link endpoint for the owner of `keys`. Only authenticated links use the keys.
     #[must_use]
-    pub fn new(choice: LinkChoice, keys: Keyring) -> Self {
-        match choice {
-            LinkChoice::Passing => AnyLink::of(None),
-            _ => AnyLink::of(Some(Chosen::new(choice, keys).over(Routed::direct()))),
+    pub fn new(config: LinkConfig, keys: Keyring) -> Self {
+        match config {
+            LinkConfig::PassThrough => AnyLink::with_layers(None),
+            _ => AnyLink::with_layers(Some(
+                ConfiguredLink::new(config, keys).over(RoutingLayer::direct()),
+            )),
         }
     }
 
-    /// The same over an overlay in which messages are flooded so far.
+    /// Creates a link endpoint that floods messages through the overlay, with the hop limit `ttl`.
     #[must_use]
-    pub fn flooding(choice: LinkChoice, keys: Keyring, ttl: Ttl) -> Self {
-        AnyLink::of(Some(Chosen::new(choice, keys).over(Routed::flooding(ttl))))
+    pub fn flooding(config: LinkConfig, keys: Keyring, ttl: Ttl) -> Self {
+        AnyLink::with_layers(Some(
+            ConfiguredLink::new(config, keys).over(RoutingLayer::flooding(ttl)),
+        ))
     }
 
-    fn of(built: Option<Layers>) -> Self {
+    fn with_layers(layers: Option<Layers>) -> Self {
         AnyLink {
-            built: built.map(Box::new),
-            carries: PhantomData,
+            layers: layers.map(Box::new),
+            marker: PhantomData,
         }
     }
 }
 
 impl<M: Payload, Q: Guarantee> Protocol for AnyLink<M, Q> {
     type Offers = Link<M, Q>;
-    type Needs = Net<OnWire<M>>;
+    type Needs = Net<WireMessage<M>>;
     type Timer = Retransmit;
-    type Disk = Kept<M>;
+    type Disk = LinkStorage<M>;
 
     #[inline]
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
-        let Some(layers) = &mut self.built else {
+        let Some(layers) = &mut self.layers else {
             return match event {
                 Event::Boot(_) => (),
-                Event::Request(sent) => fx.request(sent.map(OnWire::Bare)),
+                Event::Request(sent) => fx.request(sent.map(WireMessage::Bare)),
                 Event::Indication(Arrival { from, msg }) => match msg {
-                    OnWire::Bare(msg) => fx.indicate(Arrival { from, msg }),
-                    OnWire::Framed(_) => fx.mark(MISPLACED),
+                    WireMessage::Bare(msg) => fx.indicate(Arrival { from, msg }),
+                    WireMessage::Framed(_) => fx.mark(UNEXPECTED_FRAME),
                 },
-                Event::Timer(Retransmit) => fx.mark(MISPLACED),
+                Event::Timer(Retransmit) => fx.mark(UNEXPECTED_FRAME),
             };
         };
         let event = match event {
             Event::Boot(Boot { disk, incarnation }) => {
-                fx.env().handed_over.get_or_insert(0);
-                let disk = Pair {
-                    upper: disk.log(),
+                fx.env().link_sends.get_or_insert(0);
+                let disk = DiskPair {
+                    upper: disk.into_log(),
                     lower: (),
                 };
                 Event::Boot(Boot { disk, incarnation })
             }
             Event::Request(sent) => {
                 let env = fx.env();
-                let others = sent.to.receivers(env.me, &env.overlay).others();
-                *env.handed_over.get_or_insert(0) += others;
-                Event::Request(sent.map(Body::of))
+                let others = sent.to.receivers(env.me, &env.overlay).remote_count();
+                *env.link_sends.get_or_insert(0) += others;
+                Event::Request(sent.map(AnyMessage::new))
             }
             Event::Indication(Arrival { from, msg }) => match msg {
-                OnWire::Framed(frame) => Event::Indication(Arrival { from, msg: *frame }),
-                OnWire::Bare(_) => return fx.mark(MISPLACED),
+                WireMessage::Framed(frame) => Event::Indication(Arrival { from, msg: *frame }),
+                WireMessage::Bare(_) => return fx.mark(UNEXPECTED_FRAME),
             },
             Event::Timer(tag) => Event::Timer(Either::Left(tag)),
         };
-        take(layers, event, &mut fx.through(typed));
+        dispatch(layers, event, &mut fx.map_effects(to_typed_effect));
     }
 }
 
-/// Compiled once: no type of the protocol above gets in here.
-fn take(layers: &mut Layers, event: Event<Layers>, mut fx: &mut dyn Emit<Layers>) {
+/// Passes an event to the layers. This function is not generic, so it is compiled only once.
+fn dispatch(layers: &mut Layers, event: Event<Layers>, mut fx: &mut dyn Emit<Layers>) {
     layers.on(event, &mut fx);
 }
 
-/// What the layers say and send, with its type.
-fn typed<M: Payload, Q: Guarantee>(effect: Effect<Layers>) -> Effect<AnyLink<M, Q>> {
-    let open = |body: Body| -> M {
-        let msg: &M = body.open().expect("a link carries messages of one type");
+/// Converts an effect of the type-erased layers to an effect with message type `M`.
+fn to_typed_effect<M: Payload, Q: Guarantee>(effect: Effect<Layers>) -> Effect<AnyLink<M, Q>> {
+    let downcast = |body: AnyMessage| -> M {
+        let msg: &M = body
+            .downcast_ref()
+            .expect("a link carries only one message type");
         msg.clone()
     };
     effect.map(
-        |sent| sent.map(|frame| OnWire::Framed(Box::new(frame))),
-        |arrival| arrival.map(open),
+        |sent| sent.map(|frame| WireMessage::Framed(Box::new(frame))),
+        |arrival| arrival.map(downcast),
         |tag| match tag {
             Either::Left(tag) => tag,
             Either::Right(never) => match never {},
         },
         |write| match write {
-            Either::Left(receipt) => Keep::new(receipt),
+            Either::Left(receipt) => LinkWrite::new(receipt),
             Either::Right(never) => match never {},
         },
     )
 }
 
-/// What a process puts on the wire: a message of the type `M`, bare or in the frames of built links.
+/// A message of type `M` on the network, with or without link-layer framing.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum OnWire<M> {
-    /// The message as it is.
+pub enum WireMessage<M> {
+    /// A message without framing.
     Bare(M),
-    /// A frame, which may carry one.
-    Framed(Box<Hop<AnyFrame<Body>>>),
+    /// A link-layer frame, which may contain a message.
+    Framed(Box<Hop<AnyFrame<AnyMessage>>>),
 }
 
-/// As what is sent displays.
-impl<M: fmt::Display> fmt::Display for OnWire<M> {
+/// Formats the inner message or frame.
+impl<M: fmt::Display> fmt::Display for WireMessage<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            OnWire::Bare(msg) => msg.fmt(f),
-            OnWire::Framed(frame) => frame.fmt(f),
+            WireMessage::Bare(msg) => msg.fmt(f),
+            WireMessage::Framed(frame) => frame.fmt(f),
         }
     }
 }
 
-/// Bytes must say what they are, so a bare message travels in the frames of a link that adds nothing. It counts as itself.
-impl<M: Serialize> Serialize for OnWire<M> {
+/// Serializes a bare message inside pass-through framing, so that the receiver can distinguish it from a frame. Its
+/// digest and size are those of the message alone.
+impl<M: Serialize> Serialize for WireMessage<M> {
     #[inline]
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
-            OnWire::Bare(msg) => uncounted(serializer, msg, &Direct(Passing(msg))),
-            OnWire::Framed(frame) => frame.serialize(serializer),
+            WireMessage::Bare(msg) => serialize_framed(serializer, msg, &Direct(Passing(msg))),
+            WireMessage::Framed(frame) => frame.serialize(serializer),
         }
     }
 }
 
-/// Serialised as [`Hop::Direct`]. That itself would be compiled with all that a hop can be, for messages of each type.
+/// Serializes like [`Hop::Direct`]. Using `Hop` itself would instantiate the code for all its variants for every
+/// message type.
 struct Direct<M>(M);
 
 impl<M: Serialize> Serialize for Direct<M> {
@@ -166,7 +177,7 @@ impl<M: Serialize> Serialize for Direct<M> {
     }
 }
 
-/// Serialised as [`AnyFrame::Passing`].
+/// Serializes like [`AnyFrame::Passing`].
 struct Passing<M>(M);
 
 impl<M: Serialize> Serialize for Passing<M> {
@@ -175,157 +186,163 @@ impl<M: Serialize> Serialize for Passing<M> {
     }
 }
 
-impl<'de, M: Payload> Deserialize<'de> for OnWire<M> {
+impl<'de, M: Payload> Deserialize<'de> for WireMessage<M> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         Ok(match Hop::deserialize(deserializer)? {
-            Hop::Direct(AnyFrame::Passing(msg)) => OnWire::Bare(msg),
-            hop => OnWire::Framed(Box::new(hop.map(|frame| frame.map(Body::of::<M>)))),
+            Hop::Direct(AnyFrame::Passing(msg)) => WireMessage::Bare(msg),
+            hop => WireMessage::Framed(Box::new(hop.map(|frame| frame.map(AnyMessage::new::<M>)))),
         })
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::exchange::{Pace, Retransmission, Rto};
-    use super::super::stubborn::{Stubbornness, Until};
+    use super::super::arq::{CongestionControl, RetransmissionConfig, Rto};
+    use super::super::stubborn::{RetransmitUntil, StubbornConfig};
     use super::*;
     use alloc::format;
     use alloc::string::String;
     use alloc::vec::Vec;
     use sim_core::kernel::canonical::digest;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
     use sim_core::kernel::wire;
 
-    const PLAIN: Retransmission = Retransmission {
-        rto: Rto::Fixed(Span::from_millis(1)),
-        attempts: None,
-        backlog: 3,
-        pace: Pace::Full,
+    const RETRANSMISSION: RetransmissionConfig = RetransmissionConfig {
+        rto: Rto::Fixed(SimDuration::from_millis(1)),
+        max_attempts: None,
+        max_backlog: 3,
+        congestion_control: CongestionControl::Disabled,
     };
 
-    const STUBBORN: Stubbornness = Stubbornness {
-        every: Span::from_millis(1),
-        until: Until::Acked,
-        most: 3,
+    const STUBBORN: StubbornConfig = StubbornConfig {
+        interval: SimDuration::from_millis(1),
+        until: RetransmitUntil::Acked,
+        max_messages: 3,
     };
 
-    const CHOICES: [LinkChoice; 6] = [
-        LinkChoice::Passing,
-        LinkChoice::Stubborn(STUBBORN),
-        LinkChoice::Perfect(PLAIN),
-        LinkChoice::Logged(PLAIN),
-        LinkChoice::Fifo(PLAIN),
-        LinkChoice::Authenticated(PLAIN),
+    const CONFIGS: [LinkConfig; 6] = [
+        LinkConfig::PassThrough,
+        LinkConfig::Stubborn(STUBBORN),
+        LinkConfig::Perfect(RETRANSMISSION),
+        LinkConfig::Logged(RETRANSMISSION),
+        LinkConfig::Fifo(RETRANSMISSION),
+        LinkConfig::AuthenticatedVariant(RETRANSMISSION),
     ];
 
     type Any = AnyLink<u8, Perfect>;
 
-    fn bench(choice: LinkChoice, me: u32) -> Rig<Any> {
+    fn new_harness(config: LinkConfig, me: u32) -> TestHarness<Any> {
         let me = NodeId(me);
-        let mut rig = Rig::new(AnyLink::new(choice, Keyring::of_seed(42, me)));
-        rig.as_node(me, 3).boot();
-        rig
+        let mut harness = TestHarness::new(AnyLink::new(config, Keyring::from_seed(42, me)));
+        harness.as_node(me, 3).boot();
+        harness
     }
 
-    /// What is said, sent, armed and written, as a trace would name it.
-    fn shown(effects: &[Effect<Any>]) -> Vec<String> {
-        let shown = |effect: &Effect<Any>| match effect {
+    /// Formats effects as short trace-like strings.
+    fn format_effects(effects: &[Effect<Any>]) -> Vec<String> {
+        let format_effect = |effect: &Effect<Any>| match effect {
             Effect::Request(Transmit { to, msg }) => format!("{to:?} {msg}"),
-            Effect::Indicate(arrival) => format!("said {arrival}"),
+            Effect::Indicate(arrival) => format!("deliver {arrival}"),
             Effect::Arm(tag, _) => format!("arm {tag}"),
             Effect::Disarm(tag) => format!("disarm {tag}"),
             Effect::Persist(write) => format!("write {write}"),
             Effect::Mark(name) => format!("mark {name}"),
-            Effect::Level(name, value) => format!("{name} {value}"),
+            Effect::Gauge(name, value) => format!("{name} {value}"),
         };
-        effects.iter().map(shown).collect()
+        effects.iter().map(format_effect).collect()
     }
 
-    /// From one process to another and back: each choice is the link of its name, timer and disk included.
+    /// Sends a message and its ack through each kind of link, and checks the frames, timers and disk writes.
     #[test]
-    fn is_the_link_that_was_chosen() {
+    fn behaves_like_the_configured_link() {
         let expected: [(&[&str], &[&str], &[&str]); 6] = [
-            (&["One(NodeId(1)) 7"], &["said 7 from n0"], &[]),
+            (&["One(NodeId(1)) 7"], &["deliver 7 from n0"], &[]),
             (
                 &["One(NodeId(1)) Msg{#0 7}", "arm retransmit"],
-                &["said 7 from n0", "One(NodeId(0)) Ack{#0}"],
+                &["deliver 7 from n0", "One(NodeId(0)) Ack{#0}"],
                 &["disarm retransmit"],
             ),
             (
                 &["One(NodeId(1)) Msg{#0 7}", "arm retransmit"],
-                &["said 7 from n0", "One(NodeId(0)) Ack{#0}"],
+                &["deliver 7 from n0", "One(NodeId(0)) Ack{#0}"],
                 &["disarm retransmit"],
             ),
             (
                 &["One(NodeId(1)) Msg{#0 7}", "arm retransmit"],
                 &[
                     "write #0 7 from n0",
-                    "said 7 from n0",
+                    "deliver 7 from n0",
                     "One(NodeId(0)) Ack{#0}",
                 ],
                 &["disarm retransmit"],
             ),
-            // In a stack what is said goes up last.
+            // In a stack of layers, indications are emitted after requests.
             (
                 &["One(NodeId(1)) Msg{#0 Seq{0 7}}", "arm retransmit"],
-                &["One(NodeId(0)) Ack{#0}", "said 7 from n0"],
+                &["One(NodeId(0)) Ack{#0}", "deliver 7 from n0"],
                 &["disarm retransmit"],
             ),
             (
                 &["One(NodeId(1)) Sealed{Msg{#0 7}}", "arm retransmit"],
-                &["said 7 from n0", "One(NodeId(0)) Sealed{Ack{#0}}"],
+                &["deliver 7 from n0", "One(NodeId(0)) Sealed{Ack{#0}}"],
                 &["disarm retransmit"],
             ),
         ];
-        for (choice, (sent, heard, answered)) in CHOICES.into_iter().zip(expected) {
-            let (mut zero, mut one) = (bench(choice, 0), bench(choice, 1));
+        for (config, (sent, on_message, on_ack)) in CONFIGS.into_iter().zip(expected) {
+            let (mut zero, mut one) = (new_harness(config, 0), new_harness(config, 1));
             let to = Group::One(NodeId(1));
             let first = zero.request(Transmit { to, msg: 7 }).effects();
-            assert_eq!(shown(&first), sent, "{choice:?}");
-            let carry = |from, effects: &[Effect<Any>]| {
+            assert_eq!(format_effects(&first), sent, "{config:?}");
+            let first_arrival = |from, effects: &[Effect<Any>]| {
                 let sent = effects.iter().find_map(|effect| match effect {
                     Effect::Request(Transmit { msg, .. }) => Some(msg.clone()),
                     _ => None,
                 });
                 sent.map(|msg| Arrival { from, msg })
             };
-            let msg = carry(NodeId(0), &first).unwrap();
+            let msg = first_arrival(NodeId(0), &first).unwrap();
             let second = one.indication(msg).effects();
-            assert_eq!(shown(&second), heard, "{choice:?}");
-            if answered.is_empty() {
+            assert_eq!(format_effects(&second), on_message, "{config:?}");
+            if on_ack.is_empty() {
                 continue;
             }
-            let again = zero.wait(Span::from_millis(1)).timer(Retransmit).effects();
-            assert!(shown(&again)[0].contains(" x2 "), "{choice:?}");
-            let ack = carry(NodeId(1), &second).unwrap();
+            let retransmitted = zero
+                .advance(SimDuration::from_millis(1))
+                .timer(Retransmit)
+                .effects();
+            assert!(
+                format_effects(&retransmitted)[0].contains(" x2 "),
+                "{config:?}"
+            );
+            let ack = first_arrival(NodeId(1), &second).unwrap();
             assert_eq!(
-                shown(&zero.indication(ack).effects()),
-                answered,
-                "{choice:?}"
+                format_effects(&zero.indication(ack).effects()),
+                on_ack,
+                "{config:?}"
             );
         }
     }
 
     #[test]
-    fn a_frame_of_another_link_is_dropped() {
+    fn drops_frames_of_other_link_types() {
         let from = NodeId(1);
-        for choice in &CHOICES[1..] {
-            let mut rig = bench(*choice, 0);
-            let msg = OnWire::Bare(7);
-            rig.indication(Arrival { from, msg });
+        for config in &CONFIGS[1..] {
+            let mut harness = new_harness(*config, 0);
+            let msg = WireMessage::Bare(7);
+            harness.indication(Arrival { from, msg });
             assert_eq!(
-                (rig.effects(), rig.marks()),
+                (harness.effects(), harness.marks()),
                 (Vec::new(), Vec::from(["link_misplaced"]))
             );
         }
-        let mut rig = bench(LinkChoice::Passing, 0);
-        rig.timer(Retransmit);
-        assert_eq!(rig.marks(), ["link_misplaced"]);
+        let mut harness = new_harness(LinkConfig::PassThrough, 0);
+        harness.timer(Retransmit);
+        assert_eq!(harness.marks(), ["link_misplaced"]);
     }
 
     #[test]
-    fn a_bare_message_can_be_read_and_counts_as_itself() {
-        let bare = OnWire::Bare(7_u8);
+    fn bare_message_round_trips_and_keeps_its_digest() {
+        let bare = WireMessage::Bare(7_u8);
         let bytes = wire::encode(&bare);
         assert_eq!(bytes, wire::encode(&Hop::Direct(AnyFrame::Passing(7_u8))));
         assert_eq!(wire::decode(&bytes), Some(bare.clone()));

@@ -1,32 +1,32 @@
-//! An assumed link: a pass-through layer that offers more than the network below it promises.
+//! An assumed link: a pass-through layer that declares a guarantee without implementing it.
 //!
-//! For textbook counts: no acknowledgement is sent and nothing is repeated, so what a protocol costs is what it sends.
-//! The promise is kept by whoever runs the stack, for instance a simulated network that neither loses nor duplicates.
-//! If nobody keeps it, the protocol above shows what the promise was good for.
+//! The layer sends no acks and no retransmissions, so message counts match the textbook formulas. The environment must
+//! provide the guarantee, for example with a simulated network that neither loses nor duplicates messages. On a weaker
+//! network, the protocol's failures show why it needs the guarantee.
 
 use core::marker::PhantomData;
 
 use sim_core::kernel::prelude::*;
 
-/// A link of guarantee `Q` over a network that is taken to be that good. It has no state.
+/// A stateless link that assumes that the network provides the guarantee `Q`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Assumed<M, Q>(PhantomData<fn() -> (M, Q)>);
+pub struct AssumedLink<M, Q>(PhantomData<fn() -> (M, Q)>);
 
-impl<M, Q> Assumed<M, Q> {
-    /// The link.
+impl<M, Q> AssumedLink<M, Q> {
+    /// Creates the link.
     #[must_use]
     pub const fn new() -> Self {
-        Assumed(PhantomData)
+        AssumedLink(PhantomData)
     }
 }
 
-impl<M: Payload, Q: Guarantee> Protocol for Assumed<M, Q> {
+impl<M: Payload, Q: Guarantee> Protocol for AssumedLink<M, Q> {
     type Offers = Link<M, Q>;
     type Needs = Net<M>;
     type Timer = Never;
     type Disk = ();
 
-    #[inline(always)] // it only passes on
+    #[inline(always)] // The handler only forwards events.
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),

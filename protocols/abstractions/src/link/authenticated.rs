@@ -1,13 +1,20 @@
-//! An authenticator: seals every message with a code that only its sender and its receiver can make.
+//! Message authentication: adds a message authentication code (MAC) that only the sender and the receiver can compute.
 //!
-//! Source: Cachin, Guerraoui, Rodrigues, Alg. 2.4 (Authenticate and Filter), directly above the network: acks that anybody
-//! can forge would end the repetition of what never arrived, so the code stands under them. Needs fair-loss links, offers
-//! authenticated fair-loss ones (FLL1, FLL2 and AL3); a [`PerfectLink`] above it makes them AL1 to AL3.
-//! The code is HMAC-SHA-256, its first 128 bits, over a label, the pair and the canonical bytes of the message, under one
-//! key a pair and direction: a message sent back to its sender, or to somebody else, is refused.
-//! Cost: no message, 16 bytes each. A group send becomes one frame a receiver.
-//! Model: crashes, and Byzantine processes, which hold their own keys and no others. It does not tell an old message from
-//! a new one: replays are duplicates, which the perfect link drops as long as it keeps its record.
+//! The layer runs directly on the network, below any acknowledgment layer. Otherwise, a forged ack could stop the
+//! retransmission of a message that never arrived.
+//!
+//! The MAC is HMAC-SHA-256, truncated to 128 bits. It covers a label, the sender, the receiver and the canonical
+//! encoding of the message. Each pair of processes has one key per direction, so a message that is reflected to its
+//! sender or redirected to another process is rejected.
+//!
+//! * Source: Cachin, Guerraoui and Rodrigues, algorithm 2.4 (Authenticate and Filter).
+//! * Requires: fair-loss links.
+//! * Provides: authenticated fair-loss links (FLL1, FLL2 and AL3). With a [`PerfectLink`] on top, the stack provides
+//!   AL1 to AL3.
+//! * Cost: 16 bytes per message and no extra messages. A group send becomes one frame per receiver.
+//! * Fault model: crashes, and Byzantine processes that hold only their own keys.
+//! * Limitations: the layer does not detect replays. The perfect link drops them as duplicates, as long as it keeps its
+//!   receiver state.
 //!
 //! [`PerfectLink`]: super::PerfectLink
 
@@ -21,37 +28,37 @@ use hmac::{Hmac, Mac};
 use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::random::{Key, Purpose};
+use sim_core::kernel::random::{DrawKey, Purpose};
 use sim_core::kernel::wire::encode;
 
-use super::perfect::Improves;
+use super::perfect::Upgradable;
 
-/// Fair-loss links on which nobody can speak in the name of another (FLL1, FLL2, AL3).
+/// Fair-loss links on which no process can impersonate another (FLL1, FLL2 and AL3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct AuthenticFairLoss;
 
 impl Guarantee for AuthenticFairLoss {}
 impl AtLeast<FairLoss> for AuthenticFairLoss {}
-impl AtLeast<AuthenticFairLoss> for Authentic {}
+impl AtLeast<AuthenticFairLoss> for Authenticated {}
 
-impl Improves for AuthenticFairLoss {
-    type To = Authentic;
+impl Upgradable for AuthenticFairLoss {
+    type Upgraded = Authenticated;
 }
 
-/// A message and the code that proves who sent it to whom.
+/// A message with a MAC that authenticates its sender and receiver.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Sealed<M> {
-    /// The message, for everybody to read.
+    /// The message, which is not encrypted.
     pub msg: M,
-    /// The code.
-    pub tag: Tag,
+    /// The MAC.
+    pub tag: MacTag,
 }
 
-/// The first 128 bits of an HMAC.
-pub type Tag = [u8; 16];
+/// An HMAC truncated to 128 bits.
+pub type MacTag = [u8; 16];
 
 impl<M> Sealed<M> {
-    /// The same with another message in the place of the one inside.
+    /// Applies a function to the inner message and keeps the tag.
     pub(super) fn map<N>(self, to: impl FnOnce(M) -> N) -> Sealed<N> {
         let (msg, tag) = (to(self.msg), self.tag);
         Sealed { msg, tag }
@@ -64,34 +71,34 @@ impl<M: fmt::Display> fmt::Display for Sealed<M> {
     }
 }
 
-/// The secrets of one process: it gives the keys of the pairs that the process belongs to, and no others.
+/// The keys that one process shares with its peers. It gives no access to the keys of other pairs.
 ///
-/// In a simulation they are keyed draws from the seed: good against an adversary who only holds what the driver hands
-/// out, for it computes nothing. The master stays, in spirit, with the driver that deals the rings.
-/// Over a real network they are a list that somebody has agreed on with each peer.
+/// In a simulation, the keys are keyed draws from the seed, and the driver acts as a trusted dealer. This is sufficient
+/// because the simulated adversary uses only the keys that the driver gives it. On a real network, the keys are
+/// pre-shared with each peer.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Keyring {
     owner: NodeId,
-    keys: Keys,
+    keys: KeySource,
 }
 
 #[derive(Clone, PartialEq, Eq)]
-enum Keys {
-    Drawn(Key),
-    /// By peer, sorted.
-    Agreed(Arc<[(NodeId, PairKeys)]>),
+enum KeySource {
+    Derived(DrawKey),
+    /// Pre-shared keys, sorted by peer.
+    PreShared(Arc<[(NodeId, PairKeys)]>),
 }
 
-/// The keys of one process with one peer: one a direction, so that nothing can be sent back as an answer.
+/// The keys that a process shares with one peer. Using one key per direction prevents reflection attacks.
 #[derive(Clone, PartialEq, Eq)]
 pub struct PairKeys {
-    /// Seals what the process sends to the peer.
+    /// The key that authenticates messages to the peer.
     pub sending: [u8; 32],
-    /// Opens what the peer has sent to the process.
+    /// The key that verifies messages from the peer.
     pub receiving: [u8; 32],
 }
 
-/// Without the secrets.
+/// Omits the secret keys.
 impl fmt::Debug for PairKeys {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("PairKeys(..)")
@@ -99,34 +106,34 @@ impl fmt::Debug for PairKeys {
 }
 
 impl Keyring {
-    /// The ring of `owner` in the runs with this `seed`.
+    /// Derives the keyring of `owner` from a simulation seed.
     #[must_use]
-    pub fn of_seed(seed: u64, owner: NodeId) -> Keyring {
+    pub fn from_seed(seed: u64, owner: NodeId) -> Keyring {
         Keyring {
             owner,
-            keys: Keys::Drawn(Key::new(seed, Purpose::LinkKey)),
+            keys: KeySource::Derived(DrawKey::new(seed, Purpose::LinkKey)),
         }
     }
 
-    /// The ring of `owner` with these keys, by peer. A process that sends to itself needs a pair with itself, of two equal
-    /// keys. What is for, or from, a process that is not among them does not pass.
+    /// Creates the keyring of `owner` from pre-shared keys. Messages to or from unlisted processes are dropped. To send
+    /// messages to itself, the owner needs an entry for itself with two equal keys.
     ///
     /// # Panics
-    /// If a peer is named twice.
+    /// Panics if a peer is listed twice.
     #[must_use]
-    pub fn of_keys(owner: NodeId, keys: impl IntoIterator<Item = (NodeId, PairKeys)>) -> Keyring {
+    pub fn from_keys(owner: NodeId, keys: impl IntoIterator<Item = (NodeId, PairKeys)>) -> Keyring {
         let mut keys: Vec<_> = keys.into_iter().collect();
         keys.sort_by_key(|(peer, _)| *peer);
         for pair in keys.windows(2) {
             assert!(
                 pair[0].0 != pair[1].0,
-                "one pair of keys with {}",
+                "duplicate keys for peer {}",
                 pair[0].0
             );
         }
         Keyring {
             owner,
-            keys: Keys::Agreed(keys.into()),
+            keys: KeySource::PreShared(keys.into()),
         }
     }
 
@@ -138,30 +145,30 @@ impl Keyring {
 
     /// Returns the key for messages from the owner to `to`, or `None` for an unknown peer.
     #[must_use]
-    pub fn sending(&self, to: NodeId) -> Option<[u8; 32]> {
+    pub fn sending_key(&self, to: NodeId) -> Option<[u8; 32]> {
         match &self.keys {
-            Keys::Drawn(master) => Some(pair(master, self.owner, to)),
-            Keys::Agreed(keys) => with(keys, to).map(|keys| keys.sending),
+            KeySource::Derived(master) => Some(derive_pair_key(master, self.owner, to)),
+            KeySource::PreShared(keys) => keys_for_peer(keys, to).map(|keys| keys.sending),
         }
     }
 
     /// Returns the key for messages from `from` to the owner, or `None` for an unknown peer.
     #[must_use]
-    pub fn receiving(&self, from: NodeId) -> Option<[u8; 32]> {
+    pub fn receiving_key(&self, from: NodeId) -> Option<[u8; 32]> {
         match &self.keys {
-            Keys::Drawn(master) => Some(pair(master, from, self.owner)),
-            Keys::Agreed(keys) => with(keys, from).map(|keys| keys.receiving),
+            KeySource::Derived(master) => Some(derive_pair_key(master, from, self.owner)),
+            KeySource::PreShared(keys) => keys_for_peer(keys, from).map(|keys| keys.receiving),
         }
     }
 }
 
-fn with(keys: &[(NodeId, PairKeys)], peer: NodeId) -> Option<&PairKeys> {
+fn keys_for_peer(keys: &[(NodeId, PairKeys)], peer: NodeId) -> Option<&PairKeys> {
     let at = keys.binary_search_by_key(&peer, |(peer, _)| *peer).ok()?;
     Some(&keys[at].1)
 }
 
-/// A draw for each pair and direction.
-fn pair(master: &Key, from: NodeId, to: NodeId) -> [u8; 32] {
+/// Derives the key for messages from `from` to `to`.
+fn derive_pair_key(master: &DrawKey, from: NodeId, to: NodeId) -> [u8; 32] {
     let draws = master.at(u64::from(from.0), u64::from(to.0));
     let mut key = [0; 32];
     for (lane, bytes) in (0..).zip(key.chunks_exact_mut(8)) {
@@ -170,21 +177,21 @@ fn pair(master: &Key, from: NodeId, to: NodeId) -> [u8; 32] {
     key
 }
 
-/// Without the secret.
+/// Omits the secret keys.
 impl fmt::Debug for Keyring {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Keyring({}, ..)", self.owner)
     }
 }
 
-/// Of the owner alone: equal rings have equal hashes, and no hash tells of a secret.
+/// Hashes only the owner, so the hash reveals nothing about the secret keys.
 impl Hash for Keyring {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.owner.hash(state);
     }
 }
 
-/// One process's end of its links.
+/// A layer that adds a MAC to outgoing messages and drops incoming messages with an invalid MAC.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Authenticator<M> {
     keys: Keyring,
@@ -192,7 +199,7 @@ pub struct Authenticator<M> {
 }
 
 impl<M> Authenticator<M> {
-    /// The layer of the process that owns the keys.
+    /// Creates the layer for the owner of `keys`.
     #[must_use]
     pub const fn new(keys: Keyring) -> Self {
         Authenticator {
@@ -212,17 +219,17 @@ impl<M: Payload> Protocol for Authenticator<M> {
         match event {
             Event::Boot(_) => assert!(
                 fx.me() == self.keys.owner,
-                "a process holds its own keys, not those of {}",
+                "the keyring belongs to {}, not to this process",
                 self.keys.owner
             ),
             Event::Request(Transmit { to, msg }) => {
                 let me = fx.me();
                 for to in to.receivers(me, &fx.env().overlay) {
-                    let Some(key) = self.keys.sending(to) else {
+                    let Some(key) = self.keys.sending_key(to) else {
                         fx.mark("no_key");
                         continue;
                     };
-                    let tag = code(&key, me, to, &msg);
+                    let tag = compute_mac(&key, me, to, &msg);
                     let tag = tag.finalize().into_bytes();
                     let mut sealed = Sealed {
                         msg: msg.clone(),
@@ -234,12 +241,12 @@ impl<M: Payload> Protocol for Authenticator<M> {
             }
             Event::Indication(Arrival { from, msg: sealed }) => {
                 let me = fx.me();
-                // In constant time: how much of a guess was right is not to be told by how long the refusal took.
-                let genuine = self.keys.receiving(from).is_some_and(|key| {
-                    let code = code(&key, from, me, &sealed.msg);
-                    code.verify_truncated_left(&sealed.tag).is_ok()
+                // Verify in constant time, so that timing does not reveal how much of a forged tag is correct.
+                let is_authentic = self.keys.receiving_key(from).is_some_and(|key| {
+                    let mac = compute_mac(&key, from, me, &sealed.msg);
+                    mac.verify_truncated_left(&sealed.tag).is_ok()
                 });
-                if genuine {
+                if is_authentic {
                     let msg = sealed.msg;
                     fx.indicate(Arrival { from, msg });
                 } else {
@@ -251,26 +258,28 @@ impl<M: Payload> Protocol for Authenticator<M> {
     }
 }
 
-/// What the code is for, so that no other use of a key makes the same.
-const LABEL: &str = "stormglass link 1";
+/// Domain separation label for link MACs.
+const MAC_LABEL: &str = "stormglass link 1";
 
-fn code<M: Payload>(key: &[u8; 32], from: NodeId, to: NodeId, msg: &M) -> Hmac<Sha256> {
-    let mut code = keyed(key);
-    code.update(&encode(&(LABEL, from, to, msg)));
-    code
+fn compute_mac<M: Payload>(key: &[u8; 32], from: NodeId, to: NodeId, msg: &M) -> Hmac<Sha256> {
+    let mut mac = new_hmac(key);
+    mac.update(&encode(&(MAC_LABEL, from, to, msg)));
+    mac
 }
 
-fn keyed(key: &[u8]) -> Hmac<Sha256> {
-    <Hmac<Sha256> as Mac>::new_from_slice(key).expect("HMAC takes keys of any length")
+fn new_hmac(key: &[u8]) -> Hmac<Sha256> {
+    <Hmac<Sha256> as Mac>::new_from_slice(key).expect("HMAC accepts keys of any length")
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::exchange::{Frame, Pace, Retransmission, Retransmit, Rto, Stamp};
+    use super::super::arq::{
+        CongestionControl, Frame, RetransmissionConfig, Retransmit, Rto, TransmissionId,
+    };
     use super::super::perfect::PerfectLink;
     use super::*;
     use alloc::format;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
     fn hex(text: &str) -> Vec<u8> {
         let byte = |at| u8::from_str_radix(&text[at..at + 2], 16).unwrap();
@@ -279,7 +288,7 @@ mod tests {
 
     /// RFC 4231, test cases 1, 2, 5 (truncated to 128 bits) and 6.
     #[test]
-    fn is_the_hmac_of_rfc_4231() {
+    fn matches_rfc_4231_test_vectors() {
         let cases: [(&[u8], &[u8], &str); 4] = [
             (
                 &[0x0b; 20],
@@ -303,24 +312,24 @@ mod tests {
             ),
         ];
         for (key, data, expected) in cases {
-            let mut code = keyed(key);
-            code.update(data);
+            let mut mac = new_hmac(key);
+            mac.update(data);
             let expected = hex(expected);
-            assert_eq!(code.finalize().into_bytes()[..expected.len()], expected);
+            assert_eq!(mac.finalize().into_bytes()[..expected.len()], expected);
         }
     }
 
-    fn bench(owner: u32) -> Rig<Authenticator<u8>> {
+    fn new_harness(owner: u32) -> TestHarness<Authenticator<u8>> {
         let owner = NodeId(owner);
-        let mut rig = Rig::new(Authenticator::new(Keyring::of_seed(42, owner)));
-        rig.as_node(owner, 3).boot();
-        rig
+        let mut harness = TestHarness::new(Authenticator::new(Keyring::from_seed(42, owner)));
+        harness.as_node(owner, 3).boot();
+        harness
     }
 
-    /// What `from` sends to all, by receiver.
+    /// Returns the frames that `from` sends for a broadcast of `msg`, indexed by receiver.
     fn sealed(from: u32, msg: u8) -> Vec<Sealed<u8>> {
         let to = Group::All;
-        let sent = bench(from).request(Transmit { to, msg }).effects();
+        let sent = new_harness(from).request(Transmit { to, msg }).effects();
         let body = |effect| match effect {
             Effect::Request(Transmit { msg, .. }) => msg,
             other => panic!("{other:?}"),
@@ -329,22 +338,23 @@ mod tests {
     }
 
     #[test]
-    fn what_is_sealed_is_let_in() {
+    fn delivers_authentic_messages() {
         let from = NodeId(1);
         let msg = sealed(1, 7)[0].clone();
-        let said = bench(0).indication(Arrival { from, msg }).effects();
-        assert_eq!(said, [Effect::Indicate(Arrival { from, msg: 7 })]);
+        let effects = new_harness(0).indication(Arrival { from, msg }).effects();
+        assert_eq!(effects, [Effect::Indicate(Arrival { from, msg: 7 })]);
         let to_itself = sealed(1, 7)[1].clone();
         let arrival = Arrival {
             from,
             msg: to_itself,
         };
-        assert_eq!(bench(1).indication(arrival).effects().len(), 1);
+        assert_eq!(new_harness(1).indication(arrival).effects().len(), 1);
     }
 
-    /// AL3: another sender, another receiver, another direction, another message, another code, another cluster.
+    /// Checks AL3 by changing the sender, the receiver, the direction, the message, the tag and the cluster's keys in
+    /// turn.
     #[test]
-    fn what_is_forged_is_refused() {
+    fn rejects_forged_messages() {
         let honest = sealed(1, 7)[0].clone();
         let flipped = |bit: usize| {
             let mut forged = honest.clone();
@@ -362,113 +372,124 @@ mod tests {
             (1, other),
         ]);
         forged.extend((0..128).map(|bit| (1, flipped(bit))));
-        let mut rig = bench(0);
+        let mut harness = new_harness(0);
         for (from, msg) in forged {
             let from = NodeId(from);
             let name = format!("{from} {msg:?}");
             let arrival = Arrival { from, msg };
-            assert_eq!(rig.indication(arrival).effects(), [], "{name}");
-            assert_eq!(rig.marks(), ["forged_refused"], "{name}");
+            assert_eq!(harness.indication(arrival).effects(), [], "{name}");
+            assert_eq!(harness.marks(), ["forged_refused"], "{name}");
         }
         let (from, msg) = (NodeId(1), honest);
-        let mut elsewhere = Rig::new(Authenticator::<u8>::new(Keyring::of_seed(43, NodeId(0))));
-        assert_eq!(elsewhere.indication(Arrival { from, msg }).effects(), []);
+        let mut other_cluster =
+            TestHarness::new(Authenticator::<u8>::new(Keyring::from_seed(43, NodeId(0))));
+        assert_eq!(
+            other_cluster.indication(Arrival { from, msg }).effects(),
+            []
+        );
     }
 
-    /// Why the code stands under the acks: whoever may forge those ends the repetition of what never arrived.
+    /// Without authentication below the ack layer, a forged ack stops the retransmission of a lost message.
     #[test]
-    fn a_forged_ack_ends_nothing() {
-        let config = Retransmission {
-            rto: Rto::Fixed(Span::from_millis(1)),
-            attempts: None,
-            backlog: 3,
-            pace: Pace::Full,
+    fn forged_ack_does_not_stop_retransmission() {
+        let config = RetransmissionConfig {
+            rto: Rto::Fixed(SimDuration::from_millis(1)),
+            max_attempts: None,
+            max_backlog: 3,
+            congestion_control: CongestionControl::Disabled,
         };
         let (from, to) = (NodeId(1), Group::One(NodeId(1)));
-        let ack = Frame::Ack(Stamp {
+        let ack = Frame::Ack(TransmissionId {
             incarnation: 0,
             seq: 0,
             attempt: 0,
         });
-        let mut bare = Rig::new(PerfectLink::<u8>::new(config));
+        let mut bare = TestHarness::new(PerfectLink::<u8>::new(config));
         bare.boot().request(Transmit { to, msg: 7 }).effects();
         let msg = ack.clone();
         let ended = bare.indication(Arrival { from, msg }).effects();
         assert_eq!(ended, [Effect::Disarm(Retransmit)]);
 
-        let keys = Keyring::of_seed(42, NodeId(0));
+        let keys = Keyring::from_seed(42, NodeId(0));
         let link = PerfectLink::<u8, _>::new(config).over(Authenticator::new(keys));
-        let mut rig = Rig::new(link);
-        rig.boot().request(Transmit { to, msg: 7 }).effects();
+        let mut harness = TestHarness::new(link);
+        harness.boot().request(Transmit { to, msg: 7 }).effects();
         let msg = Sealed {
             msg: ack,
             tag: [0; 16],
         };
-        assert_eq!(rig.indication(Arrival { from, msg }).effects(), []);
-        assert_eq!(rig.marks(), ["forged_refused"]);
+        assert_eq!(harness.indication(Arrival { from, msg }).effects(), []);
+        assert_eq!(harness.marks(), ["forged_refused"]);
     }
 
     #[test]
-    fn keys_show_nothing_and_differ_by_pair_and_direction() {
+    fn keys_are_hidden_and_unique_per_pair_and_direction() {
         assert_eq!(
-            format!("{:?}", Keyring::of_seed(42, NodeId(1))),
+            format!("{:?}", Keyring::from_seed(42, NodeId(1))),
             "Keyring(n1, ..)"
         );
-        let rings = [0, 1, 2].map(|owner| Keyring::of_seed(42, NodeId(owner)));
-        let mut keys: Vec<_> = rings
+        let keyrings = [0, 1, 2].map(|owner| Keyring::from_seed(42, NodeId(owner)));
+        let mut keys: Vec<_> = keyrings
             .iter()
-            .flat_map(|ring| rings.iter().map(|other| ring.sending(other.owner)))
+            .flat_map(|keyring| {
+                keyrings
+                    .iter()
+                    .map(|other| keyring.sending_key(other.owner))
+            })
             .collect();
         keys.sort();
         keys.dedup();
         assert_eq!(keys.len(), 9);
         assert!(keys.iter().all(Option::is_some));
-        assert_eq!(rings[0].sending(NodeId(1)), rings[1].receiving(NodeId(0)));
+        assert_eq!(
+            keyrings[0].sending_key(NodeId(1)),
+            keyrings[1].receiving_key(NodeId(0))
+        );
     }
 
-    /// The pairs of `owner` with itself and `peers`, as if agreed on.
-    fn agreed(owner: u32, peers: &[u32]) -> Keyring {
+    /// Returns a keyring for `owner` with pre-shared test keys for `peers`.
+    fn pre_shared_keyring(owner: u32, peers: &[u32]) -> Keyring {
         let key = |from: u32, to: u32| [u8::try_from(16 * from + to).unwrap(); 32];
         let pair = |peer: &u32| {
             let sending = key(owner, *peer);
             let receiving = key(*peer, owner);
             (NodeId(*peer), PairKeys { sending, receiving })
         };
-        Keyring::of_keys(NodeId(owner), peers.iter().map(pair))
+        Keyring::from_keys(NodeId(owner), peers.iter().map(pair))
     }
 
     #[test]
-    fn agreed_keys_open_what_they_have_sealed() {
+    fn pre_shared_keys_authenticate_known_peers() {
         fn is_send<T: Send + Sync>(_: &T) {}
-        let boot = |ring: Keyring| {
-            let owner = ring.owner;
-            let mut rig = Rig::new(Authenticator::<u8>::new(ring));
-            rig.as_node(owner, 3).boot();
-            rig
+        let boot = |keyring: Keyring| {
+            let owner = keyring.owner;
+            let mut harness = TestHarness::new(Authenticator::<u8>::new(keyring));
+            harness.as_node(owner, 3).boot();
+            harness
         };
         let (to, from) = (Group::All, NodeId(1));
-        let mut sender = boot(agreed(1, &[2, 1, 0]));
+        let mut sender = boot(pre_shared_keyring(1, &[2, 1, 0]));
         let sent = sender.request(Transmit { to, msg: 7 }).effects();
         assert_eq!(sent.len(), 3);
         for (node, effect) in (0..).zip(sent) {
             let Effect::Request(Transmit { msg, .. }) = effect else {
                 panic!("{effect:?}");
             };
-            let mut receiver = boot(agreed(node, &[0, 1, 2]));
+            let mut receiver = boot(pre_shared_keyring(node, &[0, 1, 2]));
             let arrival = Arrival { from, msg };
             assert_eq!(
                 receiver.indication(arrival.clone()).effects(),
                 [Effect::Indicate(Arrival { from, msg: 7 })]
             );
-            let mut stranger = boot(agreed(node, &[0, 2]));
-            assert_eq!(stranger.indication(arrival).effects(), []);
-            assert_eq!(stranger.marks(), ["forged_refused"]);
+            let mut receiver_without_key = boot(pre_shared_keyring(node, &[0, 2]));
+            assert_eq!(receiver_without_key.indication(arrival).effects(), []);
+            assert_eq!(receiver_without_key.marks(), ["forged_refused"]);
         }
-        let ring = agreed(1, &[0, 1, 2]);
-        is_send(&ring);
-        assert_eq!(ring, agreed(1, &[2, 0, 1]));
-        assert!(ring != agreed(1, &[0, 1]));
-        assert_eq!(format!("{ring:?}"), "Keyring(n1, ..)");
+        let keyring = pre_shared_keyring(1, &[0, 1, 2]);
+        is_send(&keyring);
+        assert_eq!(keyring, pre_shared_keyring(1, &[2, 0, 1]));
+        assert!(keyring != pre_shared_keyring(1, &[0, 1]));
+        assert_eq!(format!("{keyring:?}"), "Keyring(n1, ..)");
         let pair = PairKeys {
             sending: [1; 32],
             receiving: [2; 32],
@@ -476,20 +497,20 @@ mod tests {
         assert_eq!(format!("{pair:?}"), "PairKeys(..)");
     }
 
-    /// Nothing goes out unsealed, and what the others get does not suffer.
+    /// No unauthenticated message is sent, and receivers with a key still get their copy.
     #[test]
-    fn nothing_is_sent_to_whom_there_is_no_key_with() {
-        let mut rig = Rig::new(Authenticator::<u8>::new(agreed(1, &[2])));
-        rig.as_node(NodeId(1), 3).boot();
+    fn skips_receivers_without_a_key() {
+        let mut harness = TestHarness::new(Authenticator::<u8>::new(pre_shared_keyring(1, &[2])));
+        harness.as_node(NodeId(1), 3).boot();
         let to = Group::All;
-        let sent = rig.request(Transmit { to, msg: 7 }).effects();
+        let sent = harness.request(Transmit { to, msg: 7 }).effects();
         assert_eq!(sent.len(), 1);
-        assert_eq!(rig.marks(), ["no_key", "no_key"]);
+        assert_eq!(harness.marks(), ["no_key", "no_key"]);
     }
 
-    /// The summary of what is inside stays in sight: triggers go by it.
+    /// Fault triggers match on the summary of the inner message, so it must remain visible.
     #[test]
-    fn shows_what_is_inside() {
+    fn display_includes_inner_message() {
         let sealed = &sealed(1, 7)[0];
         assert_eq!(format!("{sealed}"), "Sealed{7}");
     }

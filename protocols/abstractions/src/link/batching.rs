@@ -1,8 +1,10 @@
-//! A link that sends several messages at once.
+//! A link that combines messages to the same receiver into batches.
 //!
-//! Source: Nagle 1984 (RFC 896); `batch.size` and `linger.ms` of Kafka. Needs fair-loss links, and offers the same. Cost: 1 message a batch,
-//! and a delay of no more than the linger. Model: crash-recovery; what waits in a crash was not sent.
-//! Where it fails: whatever loses a batch loses all that is in it.
+//! * Sources: Nagle 1984 (RFC 896); Kafka's `batch.size` and `linger.ms`.
+//! * Requires and provides: fair-loss links.
+//! * Cost: one network message per batch, and an added delay of at most the linger time.
+//! * Fault model: crash-recovery. A crash discards the batches that have not been sent yet.
+//! * Limitations: losing a batch loses all messages in it.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
@@ -13,18 +15,17 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::wire;
 
-use super::exchange::Retransmit;
+use super::arq::Retransmit;
 
-/// When the messages that wait go to their receiver together: as soon as there are so many, or so many bytes, or the first has waited for
-/// so long.
+/// The limits of a batch. A batch is sent as soon as it reaches any of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Batching {
-    /// No batch has more messages.
-    pub messages: u32,
-    /// Nor more bytes, unless it is one message that is larger.
-    pub bytes: u64,
-    /// How long the first one waits for others.
-    pub linger: Span,
+pub struct BatchConfig {
+    /// The maximum number of messages per batch.
+    pub max_messages: u32,
+    /// The maximum size of a batch in bytes. A larger message is sent in a batch by itself.
+    pub max_bytes: u64,
+    /// The maximum time that the first message in a batch waits for more messages.
+    pub linger: SimDuration,
 }
 
 /// The messages of a batch, in the order in which they were sent.
@@ -38,34 +39,34 @@ impl<M: fmt::Display> fmt::Display for Batch<M> {
         }
         match self.0.len() {
             0 | 1 => Ok(()),
-            several => write!(f, " and {} more", several - 1),
+            count => write!(f, " and {} more", count - 1),
         }
     }
 }
 
-/// One process's end of its links.
+/// One endpoint of a batching link.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct BatchingLink<M> {
-    batching: Batching,
-    /// What was not sent yet, by its receivers.
-    waiting: BTreeMap<NodeId, Waiting<M>>,
+    config: BatchConfig,
+    /// The unsent batch for each receiver.
+    pending: BTreeMap<NodeId, PendingBatch<M>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Waiting<M> {
+struct PendingBatch<M> {
     messages: Vec<M>,
     bytes: u64,
-    /// Until when, on the monotonic clock.
-    until: LocalTime,
+    /// The time at which the batch must be sent, on the monotonic clock.
+    deadline: LocalTime,
 }
 
 impl<M> BatchingLink<M> {
-    /// The link.
+    /// Creates a link with these batch limits.
     #[must_use]
-    pub const fn new(batching: Batching) -> Self {
+    pub const fn new(config: BatchConfig) -> Self {
         BatchingLink {
-            batching,
-            waiting: BTreeMap::new(),
+            config,
+            pending: BTreeMap::new(),
         }
     }
 }
@@ -84,7 +85,7 @@ impl<M: Payload> Protocol for BatchingLink<M> {
                 for to in to.receivers(me, &fx.env().overlay) {
                     match to == me {
                         true => fx.send(me, Batch(vec![msg.clone()])),
-                        false => self.add(to, msg.clone(), fx),
+                        false => self.enqueue(to, msg.clone(), fx),
                     }
                 }
             }
@@ -93,55 +94,59 @@ impl<M: Payload> Protocol for BatchingLink<M> {
                     fx.indicate(Arrival { from, msg });
                 }
             }
-            Event::Timer(Retransmit) => self.on_linger(fx),
+            Event::Timer(Retransmit) => self.on_linger_timeout(fx),
         }
     }
 }
 
 impl<M: Payload> BatchingLink<M> {
-    fn add(&mut self, to: NodeId, msg: M, fx: &mut impl Effects<Self>) {
-        let Batching {
-            messages, linger, ..
-        } = self.batching;
+    fn enqueue(&mut self, to: NodeId, msg: M, fx: &mut impl Effects<Self>) {
+        let BatchConfig {
+            max_messages,
+            linger,
+            ..
+        } = self.config;
         let bytes = wire::size(&msg) as u64;
-        let before = self.waiting.get(&to).map_or(0, |waiting| waiting.bytes);
-        if before > 0 && before.saturating_add(bytes) > self.batching.bytes {
-            self.send(to, fx);
+        let pending_bytes = self.pending.get(&to).map_or(0, |pending| pending.bytes);
+        if pending_bytes > 0 && pending_bytes.saturating_add(bytes) > self.config.max_bytes {
+            self.flush(to, fx);
         }
-        if self.waiting.is_empty() {
+        if self.pending.is_empty() {
             fx.arm(Retransmit, linger);
         }
-        let until = fx.monotonic().after(linger);
-        let waiting = self.waiting.entry(to).or_insert(Waiting {
+        let deadline = fx.monotonic().after(linger);
+        let pending = self.pending.entry(to).or_insert(PendingBatch {
             messages: Vec::new(),
             bytes: 0,
-            until,
+            deadline,
         });
-        waiting.messages.push(msg);
-        waiting.bytes += bytes;
-        if waiting.messages.len() >= messages as usize || waiting.bytes >= self.batching.bytes {
-            self.send(to, fx);
+        pending.messages.push(msg);
+        pending.bytes += bytes;
+        if pending.messages.len() >= max_messages as usize || pending.bytes >= self.config.max_bytes
+        {
+            self.flush(to, fx);
         }
     }
 
-    fn send(&mut self, to: NodeId, fx: &mut impl Effects<Self>) {
-        if let Some(Waiting { messages, .. }) = self.waiting.remove(&to) {
+    fn flush(&mut self, to: NodeId, fx: &mut impl Effects<Self>) {
+        if let Some(PendingBatch { messages, .. }) = self.pending.remove(&to) {
             fx.send(to, Batch(messages));
         }
-        if self.waiting.is_empty() {
+        if self.pending.is_empty() {
             fx.disarm(Retransmit);
         }
     }
 
-    /// Some have waited long enough. The timer was that of a batch which may have gone before.
-    fn on_linger(&mut self, fx: &mut impl Effects<Self>) {
+    /// Sends the batches whose linger time has expired. There may be none, because the batch that set the timer may
+    /// have been sent already.
+    fn on_linger_timeout(&mut self, fx: &mut impl Effects<Self>) {
         let now = fx.monotonic();
-        let due = self.waiting.iter().filter(|(_, it)| it.until <= now);
+        let due = self.pending.iter().filter(|(_, it)| it.deadline <= now);
         let due: Vec<NodeId> = due.map(|(to, _)| *to).collect();
         for to in due {
-            self.send(to, fx);
+            self.flush(to, fx);
         }
-        if let Some(next) = self.waiting.values().map(|waiting| waiting.until).min() {
+        if let Some(next) = self.pending.values().map(|pending| pending.deadline).min() {
             fx.arm(Retransmit, next.since(now));
         }
     }
@@ -150,21 +155,21 @@ impl<M: Payload> BatchingLink<M> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
-    const LINGER: Span = Span::from_millis(5);
+    const LINGER: SimDuration = SimDuration::from_millis(5);
 
-    fn rig(messages: u32, bytes: u64) -> Rig<BatchingLink<u8>> {
-        let mut rig = Rig::new(BatchingLink::new(Batching {
-            messages,
-            bytes,
+    fn new_harness(max_messages: u32, max_bytes: u64) -> TestHarness<BatchingLink<u8>> {
+        let mut harness = TestHarness::new(BatchingLink::new(BatchConfig {
+            max_messages,
+            max_bytes,
             linger: LINGER,
         }));
-        rig.boot();
-        rig
+        harness.boot();
+        harness
     }
 
-    /// What is sent, each batch with its receiver.
+    /// Returns the receiver and the contents of each sent batch.
     fn sent(effects: Vec<Effect<BatchingLink<u8>>>) -> Vec<(Group, Vec<u8>)> {
         let sent = |effect: Effect<BatchingLink<u8>>| match effect {
             Effect::Request(Transmit { to, msg }) => Some((to, msg.0)),
@@ -174,16 +179,17 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_goes_when_it_is_full_or_its_first_message_has_waited() {
+    fn flushes_when_full_or_linger_expires() {
         let to = |node| Group::One(NodeId(node));
-        for mut rig in [rig(3, u64::MAX), rig(9, 3)] {
-            let mut send = |node, msg| sent(rig.request(Transmit { to: to(node), msg }).effects());
+        for mut harness in [new_harness(3, u64::MAX), new_harness(9, 3)] {
+            let mut send =
+                |node, msg| sent(harness.request(Transmit { to: to(node), msg }).effects());
             assert_eq!(send(1, 7), []);
             assert_eq!(send(2, 8), []);
             assert_eq!(send(1, 9), []);
             assert_eq!(send(1, 10), [(to(1), vec![7, 9, 10])]);
             assert_eq!(send(1, 11), []);
-            let lingered = rig.wait(LINGER).timer(Retransmit).effects();
+            let lingered = harness.advance(LINGER).timer(Retransmit).effects();
             assert_eq!(sent(lingered), [(to(1), vec![11]), (to(2), vec![8])]);
         }
     }
@@ -191,8 +197,10 @@ mod tests {
     #[test]
     fn delivers_each_message_of_a_batch() {
         let (from, msg) = (NodeId(1), Batch(vec![7, 8]));
-        let said = rig(3, 9).indication(Arrival { from, msg }).effects();
-        let each = [7, 8].map(|msg| Effect::Indicate(Arrival { from, msg }));
-        assert_eq!(said, each);
+        let effects = new_harness(3, 9)
+            .indication(Arrival { from, msg })
+            .effects();
+        let expected = [7, 8].map(|msg| Effect::Indicate(Arrival { from, msg }));
+        assert_eq!(effects, expected);
     }
 }

@@ -1,13 +1,22 @@
-//! A FIFO link: numbers the messages to each receiver, which holds back what comes before its turn.
+//! A FIFO link: the sender numbers its messages per receiver, and the receiver buffers those that arrive out of order.
 //!
-//! Source: Cachin, Guerraoui, Rodrigues, Alg. 2.11 (Sequence Number). Needs perfect links, offers FIFO ones (FPL1 to
-//! FPL4). Cost: no message beyond those below; a message waits for those before it.
-//! Model: crash-stop as published. Here processes may recover too: a *stream* is named by the life of its sender and the
-//! life of its receiver, and each begins anew at number 0, so that nobody waits for ever for numbers from a former life.
-//! Whoever recovers tells all others, which then begin a new stream to it and tell it their own life; until they have, it
-//! holds back what it is asked to send. That takes 2(N−1) messages a recovery.
-//! What is under way on the old stream when its receiver recovers is dropped: between processes of which one recovers
-//! FPL1 holds only for what is sent after the news is out.
+//! * Source: Cachin, Guerraoui and Rodrigues, algorithm 2.11 (Sequence Number).
+//! * Requires: perfect links.
+//! * Provides: FIFO perfect links (FPL1 to FPL4).
+//! * Cost: no extra messages, except after a restart. Each message waits for its predecessors (head-of-line blocking).
+//! * Fault model: crash-stop in the published algorithm, extended here to crash-recovery.
+//!
+//! # Restarts
+//!
+//! A *stream* is identified by the incarnations of its sender and its receiver. Each stream starts at sequence number
+//! 0, so a receiver never waits for messages from an earlier incarnation.
+//!
+//! A restarted process announces its new incarnation to all peers. Each peer starts a new stream to it and replies with
+//! its own incarnation. The restarted process queues its messages to a peer until that reply arrives. This handshake
+//! takes 2(N−1) messages per restart.
+//!
+//! Messages that are in flight on the old stream are dropped. After a restart, FPL1 therefore holds only for messages
+//! that are sent once the sender knows the new incarnation.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -17,43 +26,43 @@ use core::marker::PhantomData;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-/// Frames of a FIFO link.
+/// A frame of a FIFO link.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum FifoFrame<M> {
-    /// A message in its place.
+    /// A message with a sequence number.
     Seq {
-        /// Of which stream.
-        stream: Stream,
-        /// Its place in the stream, from 0.
+        /// The stream that the message belongs to.
+        stream: StreamId,
+        /// The sequence number within the stream, starting at 0.
         seq: u64,
-        /// What was sent.
+        /// The payload.
         msg: M,
     },
-    /// The sender has recovered and is in this life; it wants to know yours.
+    /// Announces that the sender restarted with this incarnation, and requests the receiver's incarnation.
     Restarted(u32),
-    /// The answer: the sender is in this life.
+    /// The response to `Restarted`. Contains the responder's incarnation.
     Running(u32),
 }
 
-/// The messages from one life of a process to one life of another.
+/// The ID of the message stream from one incarnation of a sender to one incarnation of a receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Stream {
-    /// The life of the sender.
-    pub of: u32,
-    /// The life of the receiver, as far as the sender knows.
-    pub to: u32,
+pub struct StreamId {
+    /// The sender's incarnation.
+    pub sender_incarnation: u32,
+    /// The latest incarnation of the receiver that the sender knows.
+    pub receiver_incarnation: u32,
 }
 
 impl<M> FifoFrame<M> {
-    /// The same with another message in the place of the one inside.
+    /// Applies a function to the inner message, if any.
     pub(super) fn map<N>(self, to: impl FnOnce(M) -> N) -> FifoFrame<N> {
         match self {
             FifoFrame::Seq { stream, seq, msg } => {
                 let msg = to(msg);
                 FifoFrame::Seq { stream, seq, msg }
             }
-            FifoFrame::Restarted(life) => FifoFrame::Restarted(life),
-            FifoFrame::Running(life) => FifoFrame::Running(life),
+            FifoFrame::Restarted(peer_incarnation) => FifoFrame::Restarted(peer_incarnation),
+            FifoFrame::Running(peer_incarnation) => FifoFrame::Running(peer_incarnation),
         }
     }
 }
@@ -62,56 +71,58 @@ impl<M: fmt::Display> fmt::Display for FifoFrame<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             FifoFrame::Seq { seq, msg, .. } => write!(f, "Seq{{{seq} {msg}}}"),
-            FifoFrame::Restarted(life) => write!(f, "Restarted{{{life}}}"),
-            FifoFrame::Running(life) => write!(f, "Running{{{life}}}"),
+            FifoFrame::Restarted(peer_incarnation) => write!(f, "Restarted{{{peer_incarnation}}}"),
+            FifoFrame::Running(peer_incarnation) => write!(f, "Running{{{peer_incarnation}}}"),
         }
     }
 }
 
-/// One process's end of its links; `Q` is what the link below promises.
+/// One endpoint of a FIFO link. `Q` is the guarantee of the link below.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct FifoLink<M, Q> {
-    /// How far a message may run ahead of the first that is missing.
+    /// The size of the reordering window, counted from the next expected sequence number.
     window: u64,
-    /// This life of this process.
+    /// The current incarnation of this process.
     incarnation: u32,
     outgoing: BTreeMap<NodeId, Outgoing<M>>,
     incoming: BTreeMap<NodeId, Incoming<M>>,
-    below: PhantomData<fn() -> Q>,
+    marker: PhantomData<fn() -> Q>,
 }
 
-/// The stream to one receiver.
+/// The state of the stream to one receiver.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Outgoing<M> {
-    /// The life of the receiver, if it is known.
-    to: Option<u32>,
-    next: u64,
-    /// What waits until it is known.
-    waiting: Vec<M>,
+    /// The receiver's incarnation, if known.
+    receiver_incarnation: Option<u32>,
+    next_seq: u64,
+    /// Messages that are queued until the receiver's incarnation is known.
+    queued: Vec<M>,
 }
 
-/// The stream from one sender.
+/// The state of the stream from one sender.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Incoming<M> {
-    /// The life of the sender.
-    of: u32,
-    next: u64,
-    /// What came before its turn.
-    held: BTreeMap<u64, M>,
+    /// The sender's incarnation.
+    sender_incarnation: u32,
+    next_seq: u64,
+    /// Messages that arrived out of order, by sequence number.
+    out_of_order: BTreeMap<u64, M>,
 }
 
-/// A frame belongs to a former life of its sender or of this process.
+/// Mark: a frame was dropped because it belongs to another incarnation of its sender or of this process.
 const OTHER_STREAM: &str = "fifo_other_stream";
-/// A message came so far ahead that it cannot be held.
+/// Mark: a message was dropped because it is beyond the reordering window.
 const ABOVE_WINDOW: &str = "fifo_above_window";
-/// A message was dropped because its receiver has not said for long in which life it is.
-const WAITING_FULL: &str = "fifo_waiting_full";
-/// A message came before its turn.
-const HELD: &str = "fifo_held";
+/// Mark: a message was dropped because the queue for a receiver with an unknown incarnation is full.
+const SEND_QUEUE_FULL: &str = "fifo_waiting_full";
+/// Mark: a message arrived out of order and was buffered.
+const BUFFERED: &str = "fifo_held";
 
 impl<M: Payload, Q: AtLeast<Perfect>> FifoLink<M, Q> {
-    /// The layer. A message may run ahead of the first missing one by less than `window`: 1,024 is enough over a
-    /// [`PerfectLink`](super::PerfectLink), which lets no more be under way; an assumed link knows no such bound.
+    /// Creates a link that buffers messages up to `window - 1` positions ahead of the next expected one.
+    ///
+    /// A window of 1,024 is sufficient over a [`PerfectLink`](super::PerfectLink), which never has more messages in
+    /// flight. An assumed link has no such limit.
     #[must_use]
     pub const fn new(window: u64) -> Self {
         FifoLink {
@@ -119,7 +130,7 @@ impl<M: Payload, Q: AtLeast<Perfect>> FifoLink<M, Q> {
             incarnation: 0,
             outgoing: BTreeMap::new(),
             incoming: BTreeMap::new(),
-            below: PhantomData,
+            marker: PhantomData,
         }
     }
 }
@@ -146,11 +157,13 @@ impl<M: Payload, Q: AtLeast<Perfect>> Protocol for FifoLink<M, Q> {
             }
             Event::Indication(Arrival { from, msg: frame }) => match frame {
                 FifoFrame::Seq { stream, seq, msg } => self.on_msg(from, stream, seq, msg, fx),
-                FifoFrame::Restarted(life) => {
+                FifoFrame::Restarted(peer_incarnation) => {
                     fx.send(from, FifoFrame::Running(self.incarnation));
-                    self.on_life(from, life, fx);
+                    self.on_peer_incarnation(from, peer_incarnation, fx);
                 }
-                FifoFrame::Running(life) => self.on_life(from, life, fx),
+                FifoFrame::Running(peer_incarnation) => {
+                    self.on_peer_incarnation(from, peer_incarnation, fx)
+                }
             },
             Event::Timer(never) => match never {},
         }
@@ -160,37 +173,46 @@ impl<M: Payload, Q: AtLeast<Perfect>> Protocol for FifoLink<M, Q> {
 impl<M: Payload, Q: AtLeast<Perfect>> FifoLink<M, Q> {
     fn outgoing(&mut self, to: NodeId, me: NodeId) -> &mut Outgoing<M> {
         let incarnation = self.incarnation;
-        // Whoever has been up from the start knows of every recovery, for it is told. Others have to ask.
-        let life = (incarnation == 0 || to == me).then_some(incarnation);
+        // A process that never restarted is notified of every restart, so it can assume incarnation 0 until then. A
+        // restarted process must wait for the peer's response.
+        let peer_incarnation = (incarnation == 0 || to == me).then_some(incarnation);
         self.outgoing.entry(to).or_insert(Outgoing {
-            to: life,
-            next: 0,
-            waiting: Vec::new(),
+            receiver_incarnation: peer_incarnation,
+            next_seq: 0,
+            queued: Vec::new(),
         })
     }
 
     fn on_send(&mut self, to: NodeId, msg: M, fx: &mut impl Effects<Self>) {
-        let (me, of, longest) = (fx.me(), self.incarnation, self.window);
+        let (me, sender_incarnation, max_queued) = (fx.me(), self.incarnation, self.window);
         let outgoing = self.outgoing(to, me);
-        if let Some(frame) = outgoing.frame(of, &msg) {
+        if let Some(frame) = outgoing.next_frame(sender_incarnation, &msg) {
             fx.send(to, frame);
-        } else if (outgoing.waiting.len() as u64) < longest {
-            outgoing.waiting.push(msg);
+        } else if (outgoing.queued.len() as u64) < max_queued {
+            outgoing.queued.push(msg);
         } else {
-            fx.mark(WAITING_FULL);
+            fx.mark(SEND_QUEUE_FULL);
         }
     }
 
-    /// A peer has said in which life it is.
-    fn on_life(&mut self, from: NodeId, life: u32, fx: &mut impl Effects<Self>) {
-        let (me, of) = (fx.me(), self.incarnation);
+    /// Handles a peer's incarnation. If it is new, starts a new stream and sends the queued messages.
+    fn on_peer_incarnation(
+        &mut self,
+        from: NodeId,
+        peer_incarnation: u32,
+        fx: &mut impl Effects<Self>,
+    ) {
+        let (me, sender_incarnation) = (fx.me(), self.incarnation);
         let outgoing = self.outgoing(from, me);
-        if outgoing.to.is_some_and(|known| life <= known) {
+        if outgoing
+            .receiver_incarnation
+            .is_some_and(|known| peer_incarnation <= known)
+        {
             return;
         }
-        (outgoing.to, outgoing.next) = (Some(life), 0);
-        for msg in core::mem::take(&mut outgoing.waiting) {
-            if let Some(frame) = outgoing.frame(of, &msg) {
+        (outgoing.receiver_incarnation, outgoing.next_seq) = (Some(peer_incarnation), 0);
+        for msg in core::mem::take(&mut outgoing.queued) {
+            if let Some(frame) = outgoing.next_frame(sender_incarnation, &msg) {
                 fx.send(from, frame);
             }
         }
@@ -199,57 +221,63 @@ impl<M: Payload, Q: AtLeast<Perfect>> FifoLink<M, Q> {
     fn on_msg(
         &mut self,
         from: NodeId,
-        stream: Stream,
+        stream: StreamId,
         seq: u64,
         msg: M,
         fx: &mut impl Effects<Self>,
     ) {
         let me = fx.me();
-        if self.outgoing(from, me).to.is_some() {
-            // A message of a new life may overtake the news of it. Whoever still waits for an answer goes on waiting: this
-            // may be a late message of a former life.
-            self.on_life(from, stream.of, fx);
+        if self.outgoing(from, me).receiver_incarnation.is_some() {
+            // A message from a new incarnation can arrive before its `Restarted` announcement. If this process is
+            // still waiting for `Running`, it must keep waiting, because the message could be a late one from an
+            // earlier incarnation.
+            self.on_peer_incarnation(from, stream.sender_incarnation, fx);
         }
         let fresh = Incoming {
-            of: stream.of,
-            next: 0,
-            held: BTreeMap::new(),
+            sender_incarnation: stream.sender_incarnation,
+            next_seq: 0,
+            out_of_order: BTreeMap::new(),
         };
         let window = self.window;
         let incoming = self.incoming.entry(from).or_insert_with(|| fresh.clone());
-        if stream.of < incoming.of || stream.to != self.incarnation {
+        if stream.sender_incarnation < incoming.sender_incarnation
+            || stream.receiver_incarnation != self.incarnation
+        {
             fx.mark(OTHER_STREAM);
             return;
         }
-        if stream.of > incoming.of {
+        if stream.sender_incarnation > incoming.sender_incarnation {
             *incoming = fresh;
         }
-        match seq.checked_sub(incoming.next) {
+        match seq.checked_sub(incoming.next_seq) {
             Some(0) => {
-                incoming.next += 1;
+                incoming.next_seq += 1;
                 fx.indicate(Arrival { from, msg });
-                while let Some(msg) = incoming.held.remove(&incoming.next) {
-                    incoming.next += 1;
+                while let Some(msg) = incoming.out_of_order.remove(&incoming.next_seq) {
+                    incoming.next_seq += 1;
                     fx.indicate(Arrival { from, msg });
                 }
             }
             Some(ahead) if ahead < window => {
-                fx.mark(HELD);
-                incoming.held.insert(seq, msg);
+                fx.mark(BUFFERED);
+                incoming.out_of_order.insert(seq, msg);
             }
             Some(_) => fx.mark(ABOVE_WINDOW),
-            // The link below delivers nothing twice; if it does, it is not for this layer to pass it on.
+            // Drop duplicates, although the link below should never deliver any.
             None => (),
         }
     }
 }
 
 impl<M: Payload> Outgoing<M> {
-    /// The next message in its place, if the life of its receiver is known.
-    fn frame(&mut self, of: u32, msg: &M) -> Option<FifoFrame<M>> {
-        let stream = Stream { of, to: self.to? };
-        let seq = self.next;
-        self.next += 1;
+    /// Assigns the next sequence number to `msg`. Returns `None` if the receiver's incarnation is unknown.
+    fn next_frame(&mut self, sender_incarnation: u32, msg: &M) -> Option<FifoFrame<M>> {
+        let stream = StreamId {
+            sender_incarnation,
+            receiver_incarnation: self.receiver_incarnation?,
+        };
+        let seq = self.next_seq;
+        self.next_seq += 1;
         let msg = msg.clone();
         Some(FifoFrame::Seq { stream, seq, msg })
     }
@@ -258,23 +286,26 @@ impl<M: Payload> Outgoing<M> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
     type Ordered = FifoLink<u8, Perfect>;
 
     const ONE: NodeId = NodeId(1);
 
-    fn bench(incarnation: u32) -> Rig<Ordered> {
-        let mut rig = Rig::new(FifoLink::new(4));
-        rig.boot_with(Boot {
+    fn new_harness(incarnation: u32) -> TestHarness<Ordered> {
+        let mut harness = TestHarness::new(FifoLink::new(4));
+        harness.boot_with(Boot {
             disk: (),
             incarnation,
         });
-        rig
+        harness
     }
 
-    fn seq(of: u32, to: u32, seq: u64, msg: u8) -> FifoFrame<u8> {
-        let stream = Stream { of, to };
+    fn seq(sender_incarnation: u32, receiver_incarnation: u32, seq: u64, msg: u8) -> FifoFrame<u8> {
+        let stream = StreamId {
+            sender_incarnation,
+            receiver_incarnation,
+        };
         FifoFrame::Seq { stream, seq, msg }
     }
 
@@ -282,7 +313,7 @@ mod tests {
         Arrival { from: ONE, msg }
     }
 
-    fn said(msg: u8) -> Effect<Ordered> {
+    fn delivered(msg: u8) -> Effect<Ordered> {
         Effect::Indicate(Arrival { from: ONE, msg })
     }
 
@@ -297,74 +328,84 @@ mod tests {
     }
 
     #[test]
-    fn holds_back_what_comes_before_its_turn() {
-        let mut rig = bench(0);
-        assert_eq!(rig.indication(from_one(seq(0, 0, 2, 72))).effects(), []);
-        assert_eq!(rig.indication(from_one(seq(0, 0, 1, 71))).effects(), []);
-        assert_eq!(rig.marks(), ["fifo_held"; 2]);
-        let all = rig.indication(from_one(seq(0, 0, 0, 70))).effects();
-        assert_eq!(all, [said(70), said(71), said(72)]);
-        assert_eq!(rig.indication(from_one(seq(0, 0, 7, 77))).effects(), []);
-        assert_eq!(rig.marks(), ["fifo_above_window"]);
+    fn buffers_out_of_order_messages() {
+        let mut harness = new_harness(0);
+        assert_eq!(harness.indication(from_one(seq(0, 0, 2, 72))).effects(), []);
+        assert_eq!(harness.indication(from_one(seq(0, 0, 1, 71))).effects(), []);
+        assert_eq!(harness.marks(), ["fifo_held"; 2]);
+        let all = harness.indication(from_one(seq(0, 0, 0, 70))).effects();
+        assert_eq!(all, [delivered(70), delivered(71), delivered(72)]);
+        assert_eq!(harness.indication(from_one(seq(0, 0, 7, 77))).effects(), []);
+        assert_eq!(harness.marks(), ["fifo_above_window"]);
     }
 
     #[test]
-    fn numbers_each_receiver_by_itself() {
-        let mut rig = bench(0);
-        rig.request(to_one(7)).effects();
+    fn sequence_numbers_are_per_receiver() {
+        let mut harness = new_harness(0);
+        harness.request(to_one(7)).effects();
         let to = Group::Others;
-        let both = rig.request(Transmit { to, msg: 8 }).effects();
+        let both = harness.request(Transmit { to, msg: 8 }).effects();
         assert_eq!(
             both,
             [sent(ONE, seq(0, 0, 1, 8)), sent(NodeId(2), seq(0, 0, 0, 8))]
         );
     }
 
-    /// The receiver has forgotten how far it was: both begin anew, and what was under way belongs to nobody.
+    /// The restarted receiver has lost its position in the stream, so both sides start again at sequence number 0.
     #[test]
-    fn begins_a_new_stream_to_whoever_recovers() {
-        let mut rig = bench(0);
-        rig.request(to_one(7)).effects();
-        let answer = rig.indication(from_one(FifoFrame::Restarted(1))).effects();
-        assert_eq!(answer, [sent(ONE, FifoFrame::Running(0))]);
-        let next = rig.request(to_one(8)).effects();
+    fn starts_new_stream_to_restarted_peer() {
+        let mut harness = new_harness(0);
+        harness.request(to_one(7)).effects();
+        let response = harness
+            .indication(from_one(FifoFrame::Restarted(1)))
+            .effects();
+        assert_eq!(response, [sent(ONE, FifoFrame::Running(0))]);
+        let next = harness.request(to_one(8)).effects();
         assert_eq!(next, [sent(ONE, seq(0, 1, 0, 8))]);
-        rig.indication(from_one(FifoFrame::Restarted(1))).effects();
-        let next = rig.request(to_one(9)).effects();
-        assert_eq!(next, [sent(ONE, seq(0, 1, 1, 9))], "the same news again");
+        harness
+            .indication(from_one(FifoFrame::Restarted(1)))
+            .effects();
+        let next = harness.request(to_one(9)).effects();
+        assert_eq!(
+            next,
+            [sent(ONE, seq(0, 1, 1, 9))],
+            "a duplicate announcement does not reset the stream"
+        );
     }
 
     #[test]
-    fn whoever_recovers_asks_before_it_sends() {
-        let mut rig = bench(2);
+    fn restarted_process_queues_messages_until_handshake() {
+        let mut harness = new_harness(2);
         assert_eq!(
-            rig.effects(),
+            harness.effects(),
             [sent(Group::Others, FifoFrame::Restarted(2))]
         );
-        assert_eq!(rig.request(to_one(7)).effects(), []);
-        let flushed = rig.indication(from_one(FifoFrame::Running(3))).effects();
+        assert_eq!(harness.request(to_one(7)).effects(), []);
+        let flushed = harness
+            .indication(from_one(FifoFrame::Running(3)))
+            .effects();
         assert_eq!(flushed, [sent(ONE, seq(2, 3, 0, 7))]);
         for msg in 0..5 {
             let to = Group::One(NodeId(2));
-            rig.request(Transmit { to, msg });
+            harness.request(Transmit { to, msg });
         }
-        assert_eq!(rig.marks(), ["fifo_waiting_full"]);
+        assert_eq!(harness.marks(), ["fifo_waiting_full"]);
     }
 
     #[test]
-    fn drops_other_streams() {
-        let mut rig = bench(1);
+    fn drops_frames_of_other_streams() {
+        let mut harness = new_harness(1);
         for frame in [seq(0, 0, 0, 7), seq(0, 2, 0, 7)] {
-            rig.indication(from_one(frame));
-            assert_eq!(rig.marks(), ["fifo_other_stream"]);
+            harness.indication(from_one(frame));
+            assert_eq!(harness.marks(), ["fifo_other_stream"]);
         }
-        rig.effects();
-        // The sender recovers: what it said before is over, and what it holds back is let go.
-        rig.indication(from_one(seq(0, 1, 1, 8)));
-        let new = rig.indication(from_one(seq(1, 1, 0, 9))).effects();
-        assert_eq!(new, [said(9)]);
-        rig.marks();
-        assert_eq!(rig.indication(from_one(seq(0, 1, 0, 7))).effects(), []);
-        assert_eq!(rig.marks(), ["fifo_other_stream"]);
+        harness.effects();
+        // The sender restarts. The receiver discards the old stream, including its buffered messages.
+        harness.indication(from_one(seq(0, 1, 1, 8)));
+        let new = harness.indication(from_one(seq(1, 1, 0, 9))).effects();
+        assert_eq!(new, [delivered(9)]);
+        harness.marks();
+        assert_eq!(harness.indication(from_one(seq(0, 1, 0, 7))).effects(), []);
+        assert_eq!(harness.marks(), ["fifo_other_stream"]);
     }
 }

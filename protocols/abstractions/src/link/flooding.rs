@@ -1,24 +1,31 @@
-//! Flooding: a link to everybody over an overlay in which each knows its neighbours only.
+//! Flooding: a link between all nodes, over an overlay in which each node knows only its neighbors.
 //!
-//! Everyone passes the first copy on to all its neighbours but the one it came from, and drops the others. Source:
-//! Tanenbaum, Computer Networks, section 5.2, with both of its means against endless copies: a hop count and numbers.
+//! Each node forwards the first copy of a message to all neighbors except the one that sent the copy, and drops later
+//! copies. Both a hop limit and sequence numbers prevent endless forwarding (Tanenbaum, *Computer Networks*, §5.2).
 //!
-//! Needs a network between neighbours and knows nothing of the overlay. Offers a link of guarantee `Q`: as with an
-//! assumed link, it is as good as the network makes it. Over channels that lose nothing, on a connected overlay, every
-//! message arrives once; where channels lose, as many disjoint paths help it as there are.
+//! The layer requires links between neighbors and needs no knowledge of the topology. Like an assumed link, it declares
+//! the guarantee `Q`, but is only as reliable as the network. On a connected overlay with lossless channels, every
+//! message is delivered exactly once. On lossy channels, each disjoint path adds redundancy.
 //!
-//! Cost: 2E-(N-1) messages for each message, whoever it is for, if everybody passes it on: each node sends to all its
-//! neighbours, less the one it heard from, which the origin has not. The last shell of a flood with a hop limit passes
-//! nothing on. Delay: the distance, in hops, or less if there are quicker ways around.
+//! # Cost
 //!
-//! A flood of `h` hops reaches all nodes at a distance of at most `h` and no other, whatever the delays. The first copy
-//! may have come a long but quick way and have few hops left; so a later copy with more hops left is passed on again,
-//! though not delivered again. If every hop takes equally long this never happens, and the count above holds; without
-//! a limit it holds always.
+//! If every node forwards, each message costs 2E-(N-1) transmissions for E edges and N nodes, regardless of its
+//! destination. The origin sends to all its neighbors, and every other node sends to all but one. Nodes at the hop
+//! limit do not forward. The latency is that of the fastest path, which is not always the path with the fewest hops.
 //!
-//! Model: crash-stop or crash-recovery. Its memory is volatile: who recovers may deliver once more what still floats
-//! about. Numbers of different lives of an origin are told apart. Memory: a few words for each life of an origin, and
-//! bounded there whatever gets lost. Anybody can lie about the origin, and invent any number of them.
+//! # Hop limit
+//!
+//! A flood with a limit of `h` hops reaches exactly the nodes within distance `h`, regardless of delays. The first copy
+//! may arrive over a fast path with many hops, and so have a low remaining TTL. A node therefore also forwards a later
+//! copy with a higher TTL, but does not deliver it again. These extra transmissions never occur if all hops have the
+//! same delay or if there is no hop limit.
+//!
+//! # Fault model
+//!
+//! The layer supports crash-stop and crash-recovery faults. Its state is volatile, so a restarted node may redeliver
+//! messages that are still in flight. Sequence numbers are tracked per origin and incarnation. Each such pair normally
+//! takes a few words, and its memory stays bounded under message loss. Origins are not authenticated: a Byzantine node
+//! can spoof an origin or invent any number of them.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -28,33 +35,34 @@ use core::marker::PhantomData;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use crate::seen::Seen;
+use crate::seen::SeenSet;
 
-/// Numbers of an origin that are kept above a gap. A message that this many later ones of its origin overtake is lost.
-const ABOVE_GAP_MAX: usize = 1024;
+/// The maximum number of out-of-order sequence numbers stored per origin. A message is lost if more than this many
+/// later messages from its origin arrive first.
+const MAX_OUT_OF_ORDER: usize = 1024;
 
-/// Messages of an origin of which the hops left are remembered. If this many newer ones came between a message's first
-/// copy and one with more hops left, that one is not passed on, and nodes at the rim may miss it.
-const RECENT_MAX: usize = 64;
+/// The number of recent messages per origin whose highest TTL is stored. Once a message is evicted, copies with a
+/// higher TTL are no longer forwarded, so nodes near the hop limit may miss it.
+const MAX_RECENT: usize = 64;
 
-/// A copy came with more hops left than the first, and was passed on again.
-const AGAIN: &str = "flood_again";
+/// Mark: a duplicate had a higher TTL than all earlier copies and was forwarded again.
+const FORWARDED_AGAIN: &str = "flood_again";
 
-/// A copy had no hop left when it was sent: nobody honest sends such.
-const NO_HOPS: &str = "flood_no_hops";
+/// Mark: a copy arrived with a TTL of 0, which no correct node sends.
+const ZERO_TTL: &str = "flood_no_hops";
 
-/// How far a message may still travel.
+/// The time to live (TTL) of a message: the number of hops that it may still travel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Ttl {
-    /// So many hops.
+    /// At most this many hops.
     Hops(u32),
-    /// As far as there are nodes that have not seen it.
+    /// No limit. The message spreads until every reachable node has seen it.
     Unlimited,
 }
 
 impl Ttl {
-    /// What is left after the hop to a node, if that may pass the message on.
-    const fn after_a_hop(self) -> Option<Ttl> {
+    /// Returns the TTL after one hop, or `None` if the receiver must not forward the message.
+    const fn decrement(self) -> Option<Ttl> {
         match self {
             Ttl::Hops(0 | 1) => None,
             Ttl::Hops(hops) => Some(Ttl::Hops(hops - 1)),
@@ -63,27 +71,27 @@ impl Ttl {
     }
 }
 
-/// What the layer puts on the wire.
+/// The wire message of the flooding layer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Flooded<M> {
-    /// Who sent it first, and which of its floods it is; messages to neighbours are counted apart.
+    /// The origin and its sequence number. Messages addressed only to neighbors use a separate sequence.
     pub id: MsgId,
-    /// In which of its lives it sent it: it counts anew in each.
-    pub life: u32,
-    /// For whom it is, as the origin says it.
+    /// The origin's incarnation. Sequence numbers restart at 0 in each incarnation.
+    pub incarnation: u32,
+    /// The destination, relative to the origin.
     pub to: Group,
-    /// How far it may travel, the hop to the receiver of this copy included.
+    /// The remaining TTL, including the hop to the receiver of this copy.
     pub ttl: Ttl,
-    /// What was sent.
+    /// The payload.
     pub msg: M,
 }
 
 impl<M> Flooded<M> {
-    /// The same with another message in the place of the one inside.
+    /// Applies a function to the inner message.
     pub(super) fn map<N>(self, to: impl FnOnce(M) -> N) -> Flooded<N> {
         Flooded {
             id: self.id,
-            life: self.life,
+            incarnation: self.incarnation,
             to: self.to,
             ttl: self.ttl,
             msg: to(self.msg),
@@ -94,8 +102,8 @@ impl<M> Flooded<M> {
 impl<M: fmt::Display> fmt::Display for Flooded<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Flood{{{}", self.id)?;
-        if self.life > 0 {
-            write!(f, " life {}", self.life)?;
+        if self.incarnation > 0 {
+            write!(f, " life {}", self.incarnation)?;
         }
         if let Group::One(to) = self.to {
             write!(f, " to {to}")?;
@@ -107,47 +115,48 @@ impl<M: fmt::Display> fmt::Display for Flooded<M> {
     }
 }
 
-/// Where numbers are counted.
+/// The key of one sequence number space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-struct Source {
+struct SequenceKey {
     origin: NodeId,
-    life: u32,
-    /// To neighbours only. Others would see gaps where these are, if they were counted with the rest.
-    near: bool,
+    incarnation: u32,
+    /// Whether the messages are addressed only to neighbors. They need a separate sequence, because more distant nodes
+    /// would otherwise see gaps.
+    neighbors_only: bool,
 }
 
-/// The best copy of a message so far.
+/// The highest TTL received so far for one message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Best {
+struct HighestTtl {
     seq: u32,
     ttl: Ttl,
 }
 
-/// One node.
+/// The flooding layer of one node.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Flooding<M, Q> {
     ttl: Ttl,
-    life: u32,
-    ids: MsgIds,
-    ids_near: MsgIds,
-    seen: Seen<Source>,
-    /// Of floods with a limit: the latest, ascending.
-    recent: BTreeMap<Source, Vec<Best>>,
-    carries: PhantomData<fn() -> (M, Q)>,
+    incarnation: u32,
+    ids: MsgIdGenerator,
+    neighbor_ids: MsgIdGenerator,
+    seen: SeenSet<SequenceKey>,
+    /// The highest TTLs of recent messages that have a hop limit, in ascending order of sequence number.
+    recent: BTreeMap<SequenceKey, Vec<HighestTtl>>,
+    marker: PhantomData<fn() -> (M, Q)>,
 }
 
 impl<M, Q> Flooding<M, Q> {
-    /// A node whose own messages travel as far as `ttl` says, and that has seen nothing.
+    /// Creates a node that sends its own messages with the initial TTL `ttl`.
     #[must_use]
     pub const fn new(ttl: Ttl) -> Self {
         Flooding {
             ttl,
-            life: 0,
-            ids: MsgIds::new(),
-            ids_near: MsgIds::new(),
-            seen: Seen::new(),
+            incarnation: 0,
+            ids: MsgIdGenerator::new(),
+            neighbor_ids: MsgIdGenerator::new(),
+            seen: SeenSet::new(),
             recent: BTreeMap::new(),
-            carries: PhantomData,
+            marker: PhantomData,
         }
     }
 }
@@ -160,7 +169,7 @@ impl<M: Payload, Q: Guarantee> Protocol for Flooding<M, Q> {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(boot) => self.life = boot.incarnation,
+            Event::Boot(boot) => self.incarnation = boot.incarnation,
             Event::Request(Transmit { to, msg }) => self.on_transmit(to, msg, fx),
             Event::Indication(Arrival { from, msg: copy }) => self.on_copy(from, copy, fx),
             Event::Timer(never) => match never {},
@@ -172,25 +181,25 @@ impl<M: Payload, Q: Guarantee> Flooding<M, Q> {
     fn on_transmit(&mut self, to: Group, msg: M, fx: &mut impl Effects<Self>) {
         let me = fx.me();
         if to == Group::All || to == Group::One(me) {
-            // No hop, no network.
+            // Deliver locally without using the network.
             fx.indicate(Arrival {
                 from: me,
                 msg: msg.clone(),
             });
         }
-        let near = is_near(to);
+        let near = is_neighbors_only(to);
         let ttl = if near { Ttl::Hops(1) } else { self.ttl };
         if to == Group::One(me) || ttl == Ttl::Hops(0) {
             return;
         }
         let ids = if near {
-            &mut self.ids_near
+            &mut self.neighbor_ids
         } else {
             &mut self.ids
         };
         let flood = Flooded {
             id: ids.next(me),
-            life: self.life,
+            incarnation: self.incarnation,
             to,
             ttl,
             msg,
@@ -201,81 +210,82 @@ impl<M: Payload, Q: Guarantee> Flooding<M, Q> {
     fn on_copy(&mut self, from: NodeId, copy: Flooded<M>, fx: &mut impl Effects<Self>) {
         let me = fx.me();
         if copy.id.origin == me {
-            // It has come back, perhaps from a former life: this node has sent it to all there are.
+            // This node's own message has returned, possibly from an earlier incarnation. It was already sent to all
+            // neighbors.
             return;
         }
         if copy.ttl == Ttl::Hops(0) {
-            fx.mark(NO_HOPS);
+            fx.mark(ZERO_TTL);
             return;
         }
-        if self.is_first(&copy) {
-            if is_for(copy.to, me) {
-                // Deliver, then pass on. A crash may fall between the two.
+        if self.record_copy(&copy) {
+            if is_addressed_to(copy.to, me) {
+                // Deliver first, then forward. A crash can occur between the two effects.
                 fx.indicate(Arrival {
                     from: copy.id.origin,
                     msg: copy.msg.clone(),
                 });
             }
-        } else if self.has_more_hops(&copy) {
-            fx.mark(AGAIN);
+        } else if self.record_higher_ttl(&copy) {
+            fx.mark(FORWARDED_AGAIN);
         } else {
             return;
         }
-        if let Some(ttl) = copy.ttl.after_a_hop() {
+        if let Some(ttl) = copy.ttl.decrement() {
             fx.send(Group::NeighboursBut(from), Flooded { ttl, ..copy });
         }
     }
 
-    /// Takes note of a copy; true if it is the first of its message.
-    fn is_first(&mut self, copy: &Flooded<M>) -> bool {
-        let (source, seq) = (source_of(copy), copy.id.seq);
-        let first = self.seen.insert_bounded(source, seq, ABOVE_GAP_MAX);
-        if first && !source.near && copy.ttl != Ttl::Unlimited {
+    /// Records a copy. Returns whether it is the first copy of its message.
+    fn record_copy(&mut self, copy: &Flooded<M>) -> bool {
+        let (source, seq) = (sequence_key(copy), copy.id.seq);
+        let first = self.seen.insert_bounded(source, seq, MAX_OUT_OF_ORDER);
+        if first && !source.neighbors_only && copy.ttl != Ttl::Unlimited {
             let recent = self.recent.entry(source).or_default();
-            let place = recent.partition_point(|best| best.seq < seq);
+            let index = recent.partition_point(|best| best.seq < seq);
             let ttl = copy.ttl;
-            recent.insert(place, Best { seq, ttl });
-            if recent.len() > RECENT_MAX {
+            recent.insert(index, HighestTtl { seq, ttl });
+            if recent.len() > MAX_RECENT {
                 recent.remove(0);
             }
         }
         first
     }
 
-    /// Takes note of a later copy; true if none before had as many hops left.
-    fn has_more_hops(&mut self, copy: &Flooded<M>) -> bool {
-        let Some(recent) = self.recent.get_mut(&source_of(copy)) else {
+    /// Records the TTL of a duplicate. Returns whether it is higher than that of all earlier copies.
+    fn record_higher_ttl(&mut self, copy: &Flooded<M>) -> bool {
+        let Some(recent) = self.recent.get_mut(&sequence_key(copy)) else {
             return false;
         };
-        let Ok(place) = recent.binary_search_by_key(&copy.id.seq, |best| best.seq) else {
+        let Ok(index) = recent.binary_search_by_key(&copy.id.seq, |best| best.seq) else {
             return false;
         };
-        let best = &mut recent[place];
-        let more = best.ttl < copy.ttl;
+        let best = &mut recent[index];
+        let is_higher = best.ttl < copy.ttl;
         best.ttl = best.ttl.max(copy.ttl);
-        more
+        is_higher
     }
 }
 
-/// Do messages to these go one hop and no further?
-const fn is_near(to: Group) -> bool {
+/// Returns whether messages to this group travel exactly one hop.
+const fn is_neighbors_only(to: Group) -> bool {
     matches!(to, Group::Neighbours | Group::NeighboursBut(_))
 }
 
-/// Is a message that somebody else sent to these for `me`, which it has reached?
-fn is_for(to: Group, me: NodeId) -> bool {
+/// Returns whether `me` should deliver a received message that another node addressed to `to`.
+fn is_addressed_to(to: Group, me: NodeId) -> bool {
     match to {
         Group::One(to) => to == me,
         Group::All | Group::Others | Group::Neighbours => true,
-        Group::NeighboursBut(but) => but != me,
+        Group::NeighboursBut(excluded) => excluded != me,
     }
 }
 
-const fn source_of<M>(copy: &Flooded<M>) -> Source {
-    Source {
+const fn sequence_key<M>(copy: &Flooded<M>) -> SequenceKey {
+    SequenceKey {
         origin: copy.id.origin,
-        life: copy.life,
-        near: is_near(copy.to),
+        incarnation: copy.incarnation,
+        neighbors_only: is_neighbors_only(copy.to),
     }
 }
 
@@ -286,8 +296,8 @@ mod tests {
     use alloc::vec;
 
     use sim_core::kernel::overlay::Overlay;
-    use sim_core::kernel::random::{Key, Purpose};
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::random::{DrawKey, Purpose};
+    use sim_core::kernel::test_harness::TestHarness;
 
     use super::*;
 
@@ -297,7 +307,7 @@ mod tests {
         let origin = NodeId(origin);
         Flooded {
             id: MsgId { origin, seq },
-            life: 0,
+            incarnation: 0,
             to,
             ttl,
             msg: 7,
@@ -322,121 +332,128 @@ mod tests {
         Effect::Request(Transmit { to, msg })
     }
 
-    fn rig(ttl: Ttl) -> Rig<Layer> {
-        let mut rig = Rig::new(Flooding::new(ttl));
-        rig.boot();
-        rig
+    fn new_harness(ttl: Ttl) -> TestHarness<Layer> {
+        let mut harness = TestHarness::new(Flooding::new(ttl));
+        harness.boot();
+        harness
     }
 
     #[test]
-    fn delivers_and_passes_on_the_first_copy() {
-        let mut rig = rig(Ttl::Unlimited);
+    fn delivers_and_forwards_first_copy() {
+        let mut harness = new_harness(Ttl::Unlimited);
         let copy = flood(1, 0, Group::All, Ttl::Unlimited);
         assert_eq!(
-            rig.indication(from(2, copy.clone())).effects(),
+            harness.indication(from(2, copy.clone())).effects(),
             [
                 delivered(1),
                 sent(Group::NeighboursBut(NodeId(2)), copy.clone())
             ]
         );
-        assert_eq!(rig.indication(from(1, copy)).effects(), []);
+        assert_eq!(harness.indication(from(1, copy)).effects(), []);
     }
 
     #[test]
-    fn passes_on_what_is_for_somebody_else() {
+    fn forwards_messages_for_other_nodes() {
         let copy = flood(1, 0, Group::One(NodeId(2)), Ttl::Hops(3));
-        let less = flood(1, 0, Group::One(NodeId(2)), Ttl::Hops(2));
+        let forwarded = flood(1, 0, Group::One(NodeId(2)), Ttl::Hops(2));
         assert_eq!(
-            rig(Ttl::Unlimited).indication(from(1, copy)).effects(),
-            [sent(Group::NeighboursBut(NodeId(1)), less)]
+            new_harness(Ttl::Unlimited)
+                .indication(from(1, copy))
+                .effects(),
+            [sent(Group::NeighboursBut(NodeId(1)), forwarded)]
         );
     }
 
-    /// What is for this node needs no network; the rest goes to the neighbours, each under the next number.
+    /// Messages to the node itself bypass the network. All others go to the neighbors with consecutive sequence
+    /// numbers.
     #[test]
-    fn sends_to_the_neighbours_and_to_itself_at_once() {
-        let mut rig = rig(Ttl::Hops(4));
-        let mut asked = |to| rig.request(Transmit { to, msg: 7 }).effects();
+    fn delivers_locally_and_sends_to_neighbors() {
+        let mut harness = new_harness(Ttl::Hops(4));
+        let mut transmit = |to| harness.request(Transmit { to, msg: 7 }).effects();
         let out = |seq, to| sent(Group::Neighbours, flood(0, seq, to, Ttl::Hops(4)));
-        assert_eq!(asked(Group::One(NodeId(0))), [delivered(0)]);
-        assert_eq!(asked(Group::All), [delivered(0), out(0, Group::All)]);
-        assert_eq!(asked(Group::Others), [out(1, Group::Others)]);
+        assert_eq!(transmit(Group::One(NodeId(0))), [delivered(0)]);
+        assert_eq!(transmit(Group::All), [delivered(0), out(0, Group::All)]);
+        assert_eq!(transmit(Group::Others), [out(1, Group::Others)]);
         let far = Group::One(NodeId(2));
-        assert_eq!(asked(far), [out(2, far)]);
+        assert_eq!(transmit(far), [out(2, far)]);
     }
 
     #[test]
-    fn without_hops_a_message_stays_where_it_is() {
-        let mut origin = rig(Ttl::Hops(0));
+    fn exhausted_ttl_stops_forwarding() {
+        let mut origin = new_harness(Ttl::Hops(0));
         let all = Transmit {
             to: Group::All,
             msg: 7,
         };
         assert_eq!(origin.request(all).effects(), [delivered(0)]);
 
-        let mut next = rig(Ttl::Unlimited);
+        let mut next = new_harness(Ttl::Unlimited);
         let last = flood(1, 0, Group::All, Ttl::Hops(1));
         assert_eq!(next.indication(from(1, last)).effects(), [delivered(1)]);
         let forged = flood(1, 1, Group::All, Ttl::Hops(0));
         assert_eq!(next.indication(from(1, forged)).effects(), []);
-        assert_eq!(next.marks(), [NO_HOPS]);
+        assert_eq!(next.marks(), [ZERO_TTL]);
     }
 
-    /// A quick detour must not make the ball smaller.
+    /// A fast path with many hops must not reduce the set of nodes that the flood reaches.
     #[test]
-    fn passes_on_again_what_comes_with_more_hops_left() {
-        let mut rig = rig(Ttl::Hops(4));
+    fn forwards_duplicate_with_higher_ttl() {
+        let mut harness = new_harness(Ttl::Hops(4));
         let copy = |hops| flood(1, 0, Group::All, Ttl::Hops(hops));
-        assert_eq!(rig.indication(from(2, copy(1))).effects(), [delivered(1)]);
         assert_eq!(
-            rig.indication(from(1, copy(3))).effects(),
+            harness.indication(from(2, copy(1))).effects(),
+            [delivered(1)]
+        );
+        assert_eq!(
+            harness.indication(from(1, copy(3))).effects(),
             [sent(Group::NeighboursBut(NodeId(1)), copy(2))]
         );
-        assert_eq!(rig.marks(), [AGAIN]);
-        assert_eq!(rig.indication(from(2, copy(3))).effects(), []);
-        assert_eq!(rig.indication(from(2, copy(2))).effects(), []);
+        assert_eq!(harness.marks(), [FORWARDED_AGAIN]);
+        assert_eq!(harness.indication(from(2, copy(3))).effects(), []);
+        assert_eq!(harness.indication(from(2, copy(2))).effects(), []);
     }
 
-    /// Messages to neighbours stay there, and leave no gap in the numbers that others see.
+    /// Messages to neighbors are not forwarded, and leave no gaps in the sequence numbers that other nodes see.
     #[test]
-    fn neighbours_are_one_hop_away() {
-        let mut rig = rig(Ttl::Unlimited);
+    fn neighbor_messages_travel_one_hop() {
+        let mut harness = new_harness(Ttl::Unlimited);
         let near = |seq, to| sent(to, flood(0, seq, to, Ttl::Hops(1)));
         for (seq, to) in [(0, Group::Neighbours), (1, Group::NeighboursBut(NodeId(2)))] {
-            let asked = rig.request(Transmit { to, msg: 7 }).effects();
-            assert_eq!(asked, [near(seq, to)]);
+            let transmit = harness.request(Transmit { to, msg: 7 }).effects();
+            assert_eq!(transmit, [near(seq, to)]);
         }
         let far = flood(0, 0, Group::Others, Ttl::Unlimited);
-        let asked = rig.request(Transmit {
+        let transmit = harness.request(Transmit {
             to: Group::Others,
             msg: 7,
         });
-        assert_eq!(asked.effects(), [sent(Group::Neighbours, far)]);
+        assert_eq!(transmit.effects(), [sent(Group::Neighbours, far)]);
 
         let copy = flood(1, 0, Group::Neighbours, Ttl::Hops(1));
         assert_eq!(
-            rig.indication(from(1, copy.clone())).effects(),
+            harness.indication(from(1, copy.clone())).effects(),
             [delivered(1)]
         );
-        assert_eq!(rig.indication(from(1, copy)).effects(), []);
+        assert_eq!(harness.indication(from(1, copy)).effects(), []);
     }
 
-    /// Who recovers counts from 0 again; what it sent before comes back to it and is old.
+    /// A restarted node numbers its messages from 0 again, and ignores returning messages from its earlier
+    /// incarnations.
     #[test]
-    fn tells_the_lives_of_an_origin_apart() {
-        let mut rig = rig(Ttl::Unlimited);
+    fn distinguishes_origin_incarnations() {
+        let mut harness = new_harness(Ttl::Unlimited);
         let first = flood(1, 0, Group::One(NodeId(0)), Ttl::Hops(1));
         let second = Flooded {
-            life: 1,
+            incarnation: 1,
             ..first.clone()
         };
         for copy in [&second, &first] {
-            let effects = rig.indication(from(1, copy.clone())).effects();
+            let effects = harness.indication(from(1, copy.clone())).effects();
             assert_eq!(effects, [delivered(1)]);
-            assert_eq!(rig.indication(from(2, copy.clone())).effects(), []);
+            assert_eq!(harness.indication(from(2, copy.clone())).effects(), []);
         }
 
-        let mut recovered = Rig::new(Layer::new(Ttl::Unlimited));
+        let mut recovered = TestHarness::new(Layer::new(Ttl::Unlimited));
         let disk = ();
         recovered.boot_with(Boot {
             disk,
@@ -448,59 +465,62 @@ mod tests {
             to: Group::All,
             msg: 7,
         };
-        let anew = Flooded { life: 3, ..own };
+        let restarted = Flooded {
+            incarnation: 3,
+            ..own
+        };
         assert_eq!(
             recovered.request(others).effects(),
-            [delivered(0), sent(Group::Neighbours, anew)]
+            [delivered(0), sent(Group::Neighbours, restarted)]
         );
     }
 
     #[test]
-    fn reads_well_in_a_trace() {
+    fn display_shows_id_destination_and_ttl() {
         let copy = flood(1, 4, Group::One(NodeId(2)), Ttl::Hops(3));
         assert_eq!(format!("{copy}"), "Flood{1.4 to n2 ttl 3 7}");
         let copy = Flooded {
-            life: 2,
+            incarnation: 2,
             ..flood(1, 4, Group::All, Ttl::Unlimited)
         };
         assert_eq!(format!("{copy}"), "Flood{1.4 life 2 7}");
     }
 
-    /// A flood from node 0 over an overlay, without an engine.
-    struct Water {
-        rigs: Vec<Rig<Layer>>,
+    /// A minimal network that simulates a flood from node 0 without the engine.
+    struct TestNetwork {
+        harnesses: Vec<TestHarness<Layer>>,
         overlay: Overlay,
-        /// Copies on their way: sender, receiver, message.
-        flying: VecDeque<(NodeId, NodeId, Flooded<u8>)>,
+        /// The copies in flight, as (sender, receiver, message).
+        in_flight: VecDeque<(NodeId, NodeId, Flooded<u8>)>,
         messages: u32,
         deliveries: Vec<u32>,
     }
 
-    impl Water {
-        fn new(overlay: &Overlay, ttl: Ttl) -> Water {
+    impl TestNetwork {
+        fn new(overlay: &Overlay, ttl: Ttl) -> TestNetwork {
             let nodes = overlay.nodes();
             let node = |me| {
-                let mut rig = rig(ttl);
-                rig.as_node(NodeId(me), nodes).env().overlay = overlay.clone();
-                rig
+                let mut harness = new_harness(ttl);
+                harness.as_node(NodeId(me), nodes).env().overlay = overlay.clone();
+                harness
             };
-            Water {
-                rigs: (0..nodes).map(node).collect(),
+            TestNetwork {
+                harnesses: (0..nodes).map(node).collect(),
                 overlay: overlay.clone(),
-                flying: VecDeque::new(),
+                in_flight: VecDeque::new(),
                 messages: 0,
                 deliveries: vec![0; nodes as usize],
             }
         }
 
-        fn carry_out(&mut self, me: NodeId) {
-            for effect in self.rigs[me.index()].effects() {
+        fn apply_effects(&mut self, me: NodeId) {
+            for effect in self.harnesses[me.index()].effects() {
                 match effect {
                     Effect::Indicate(_) => self.deliveries[me.index()] += 1,
                     Effect::Request(Transmit { to, msg }) => {
-                        for other in self.overlay.neighbours(me) {
+                        for other in self.overlay.neighbors(me) {
                             if to != Group::NeighboursBut(other) {
-                                self.flying.push_back((me, other, msg.clone()));
+                                self.in_flight.push_back((me, other, msg.clone()));
                                 self.messages += 1;
                             }
                         }
@@ -510,19 +530,20 @@ mod tests {
             }
         }
 
-        /// Sends to all and lets copies arrive in the order that `next` says: the place of one among so many.
-        fn run(mut self, mut next: impl FnMut(usize) -> usize) -> Water {
+        /// Broadcasts from node 0 and delivers all copies. `next(n)` selects which of the `n` copies in flight arrives
+        /// next.
+        fn run(mut self, mut next: impl FnMut(usize) -> usize) -> TestNetwork {
             let all = Transmit {
                 to: Group::All,
                 msg: 7,
             };
-            self.rigs[0].request(all);
-            self.carry_out(NodeId(0));
-            while !self.flying.is_empty() {
-                let place = next(self.flying.len());
-                let (from, to, msg) = self.flying.remove(place).expect("it flies");
-                self.rigs[to.index()].indication(Arrival { from, msg });
-                self.carry_out(to);
+            self.harnesses[0].request(all);
+            self.apply_effects(NodeId(0));
+            while !self.in_flight.is_empty() {
+                let index = next(self.in_flight.len());
+                let (from, to, msg) = self.in_flight.remove(index).expect("the index is in range");
+                self.harnesses[to.index()].indication(Arrival { from, msg });
+                self.apply_effects(to);
             }
             self
         }
@@ -533,7 +554,7 @@ mod tests {
         Overlay::from_edges(nodes, edges)
     }
 
-    /// Line, ring, star, hypercube, full mesh, grid, and a ring with a tail.
+    /// Returns a line, a ring, a star, a hypercube, a full mesh, a grid and a ring with a tail.
     fn overlays() -> [Overlay; 7] {
         let grid = (0..16).flat_map(|i| [(i % 4 < 3, i + 1), (i < 12, i + 4)].map(|j| (i, j)));
         [
@@ -555,100 +576,110 @@ mod tests {
         ]
     }
 
-    /// Distances from node 0.
+    /// Returns the distance of each node from node 0.
     fn distances(overlay: &Overlay) -> Vec<u32> {
-        let mut known = vec![u32::MAX; overlay.nodes() as usize];
-        known[0] = 0;
+        let mut distance = vec![u32::MAX; overlay.nodes() as usize];
+        distance[0] = 0;
         for round in 0..overlay.nodes() {
             for (a, b) in overlay.edges() {
                 for (a, b) in [(a, b), (b, a)] {
-                    if known[a.index()] == round {
-                        known[b.index()] = known[b.index()].min(round + 1);
+                    if distance[a.index()] == round {
+                        distance[b.index()] = distance[b.index()].min(round + 1);
                     }
                 }
             }
         }
-        known
+        distance
     }
 
-    /// Arrivals out of order, as a function of the seed.
+    /// Returns a random arrival order that is determined by the seed.
     fn shuffled(seed: u64) -> impl FnMut(usize) -> usize {
-        let key = Key::new(seed, Purpose::Delay);
+        let key = DrawKey::new(seed, Purpose::Delay);
         let mut step = 0;
         move |count| {
             step += 1;
-            usize::try_from(key.at(0, step).below(0, count as u64)).expect("a place")
+            usize::try_from(key.at(0, step).below(0, count as u64))
+                .expect("the index fits in usize")
         }
     }
 
-    /// 2E-(N-1) messages, in whatever order copies arrive.
+    /// The flood takes 2E-(N-1) messages for every arrival order.
     #[test]
-    fn a_flood_without_limit_costs_what_the_table_says() {
+    fn unlimited_flood_message_count_matches_formula() {
         for overlay in overlays() {
             let links = u32::try_from(overlay.edges().count()).expect("small");
             let cost = 2 * links - (overlay.nodes() - 1);
             for seed in 0..50 {
-                let water = Water::new(&overlay, Ttl::Unlimited).run(shuffled(seed));
-                assert!(water.deliveries.iter().all(|count| *count == 1));
-                assert_eq!(water.messages, cost);
+                let network = TestNetwork::new(&overlay, Ttl::Unlimited).run(shuffled(seed));
+                assert!(network.deliveries.iter().all(|count| *count == 1));
+                assert_eq!(network.messages, cost);
             }
         }
     }
 
-    /// The ball of radius TTL, and nothing beyond. With equal delays the first copy is the best, and the
-    /// count is that of the table as soon as the last shell has a hop left.
+    /// A flood reaches exactly the nodes within its TTL. With equal delays, the first copy has the highest TTL, and the
+    /// count is 2E-(N-1) once the TTL exceeds the distance of the farthest node.
     #[test]
-    fn a_flood_with_a_limit_reaches_the_ball() {
-        let mut again = 0;
+    fn limited_flood_reaches_nodes_within_ttl() {
+        let mut forwarded_again = 0;
         for overlay in overlays() {
             let distances = distances(&overlay);
-            let farthest = *distances.iter().max().expect("there are nodes");
+            let farthest = *distances.iter().max().expect("the overlay is not empty");
             let links = u32::try_from(overlay.edges().count()).expect("small");
             for hops in 0..=farthest + 2 {
-                let ball: Vec<u32> = distances
+                let within_ttl: Vec<u32> = distances
                     .iter()
                     .map(|distance| u32::from(*distance <= hops))
                     .collect();
-                let calm = Water::new(&overlay, Ttl::Hops(hops)).run(|_| 0);
-                assert_eq!(calm.deliveries, ball);
-                // Each node in the ball that has a hop left sends to all but the one it heard from.
+                let in_order = TestNetwork::new(&overlay, Ttl::Hops(hops)).run(|_| 0);
+                assert_eq!(in_order.deliveries, within_ttl);
+                // Each node closer than the hop limit forwards to all neighbors except the one that sent it the
+                // message.
                 let cost: u32 = (0..overlay.nodes())
                     .filter(|node| distances[*node as usize] < hops)
                     .map(|node| overlay.degree(NodeId(node)) - u32::from(node > 0))
                     .sum();
-                assert_eq!(calm.messages, cost);
+                assert_eq!(in_order.messages, cost);
                 if hops > farthest {
                     assert_eq!(cost, 2 * links - (overlay.nodes() - 1));
                 }
                 for seed in 0..50 {
-                    let mut water = Water::new(&overlay, Ttl::Hops(hops)).run(shuffled(seed));
-                    assert_eq!(water.deliveries, ball);
-                    assert!(water.messages >= cost);
-                    again += water.rigs.iter_mut().flat_map(Rig::marks).count();
+                    let mut network =
+                        TestNetwork::new(&overlay, Ttl::Hops(hops)).run(shuffled(seed));
+                    assert_eq!(network.deliveries, within_ttl);
+                    assert!(network.messages >= cost);
+                    forwarded_again += network
+                        .harnesses
+                        .iter_mut()
+                        .flat_map(TestHarness::marks)
+                        .count();
                 }
             }
         }
-        assert!(again > 0, "some copy came a long but quick way");
+        assert!(
+            forwarded_again > 0,
+            "at least one duplicate arrived with a higher TTL"
+        );
     }
 
-    /// A line of 8 from one end, TTL 5: two nodes missed.
+    /// A flood with TTL 5 from one end of an 8-node line misses two nodes.
     #[test]
-    fn a_limit_below_the_diameter_misses_nodes() {
+    fn ttl_below_diameter_misses_nodes() {
         let line = &overlays()[0];
-        let water = Water::new(line, Ttl::Hops(5)).run(|_| 0);
-        assert_eq!(water.deliveries, [1, 1, 1, 1, 1, 1, 0, 0]);
+        let network = TestNetwork::new(line, Ttl::Hops(5)).run(|_| 0);
+        assert_eq!(network.deliveries, [1, 1, 1, 1, 1, 1, 0, 0]);
     }
 
     #[test]
-    fn memory_is_bounded_where_messages_get_lost() {
-        let mut rig = rig(Ttl::Hops(9));
+    fn memory_is_bounded_under_message_loss() {
+        let mut harness = new_harness(Ttl::Hops(9));
         for seq in (1..10_000).step_by(2) {
-            rig.indication(from(1, flood(1, seq, Group::All, Ttl::Hops(2))));
+            harness.indication(from(1, flood(1, seq, Group::All, Ttl::Hops(2))));
         }
-        let recent: usize = rig.layer.recent.values().map(Vec::len).sum();
-        assert_eq!(recent, RECENT_MAX);
-        rig.effects();
+        let recent: usize = harness.layer.recent.values().map(Vec::len).sum();
+        assert_eq!(recent, MAX_RECENT);
+        harness.effects();
         let old = flood(1, 0, Group::All, Ttl::Hops(2));
-        assert_eq!(rig.indication(from(1, old)).effects(), []);
+        assert_eq!(harness.indication(from(1, old)).effects(), []);
     }
 }

@@ -1,77 +1,92 @@
-//! A perfect link for processes that crash and recover: what is delivered is on stable storage first.
+//! A perfect link for the crash-recovery model. It writes each message to stable storage before delivering it.
 //!
-//! Source: Cachin, Guerraoui, Rodrigues, Alg. 2.3 (Log Delivered), with acks and a bounded record as in [`PerfectLink`].
-//! Needs fair-loss links, offers logged perfect ones (LPL1 to LPL3).
-//! Cost: as [`PerfectLink`], and one write a delivery, before the indication and before the ack.
-//! Model: crash-recovery. A crash may fall between the write and the indication, so in its next life the process says the
-//! last logged message once more: the layer above may hear that one twice, once from each life, as in the book, where it
-//! is handed its whole log. The sending side is volatile: LPL1 promises for senders that never crash.
+//! * Source: Cachin, Guerraoui and Rodrigues, algorithm 2.3 (Log Delivered), with the acks and bounded receiver state
+//!   of [`PerfectLink`].
+//! * Requires: fair-loss links.
+//! * Provides: logged perfect links (LPL1 to LPL3).
+//! * Cost: the same as [`PerfectLink`], plus one disk write per delivery, before the indication and the ack.
+//! * Fault model: crash-recovery. The sender's state is volatile, because LPL1 applies only to senders that never
+//!   crash.
+//!
+//! A process can crash between the write and the indication, so it redelivers the last logged message after a restart.
+//! The layer above may therefore receive that message once per incarnation. The textbook algorithm is similar: it
+//! passes the entire log to the layer above.
 //!
 //! [`PerfectLink`]: super::PerfectLink
 
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use super::exchange::{Carrier, Exchange, Frame, Receipt, Records, Retransmission, Retransmit};
+use super::arq::{
+    Arq, ArqLayer, DeliveryRecord, Frame, ReceiverState, RetransmissionConfig, Retransmit,
+};
 
-/// What a process still knows after a crash: which messages it has delivered, and the last of them.
+/// The persistent state of a logged link: the sequence numbers of all delivered messages, and the last delivered
+/// message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Log<M> {
-    records: Records,
+pub struct DeliveredLog<M> {
+    receiver_state: ReceiverState,
     last: Option<Arrival<M>>,
 }
 
-impl<M> Log<M> {
-    /// The same with another message in the place of the one inside.
-    pub(super) fn map<N>(self, to: impl FnOnce(M) -> N) -> Log<N> {
-        let Log { records, last } = self;
+impl<M> DeliveredLog<M> {
+    /// Applies a function to the last delivered message, if any.
+    pub(super) fn map<N>(self, to: impl FnOnce(M) -> N) -> DeliveredLog<N> {
+        let DeliveredLog {
+            receiver_state,
+            last,
+        } = self;
         let last = last.map(|Arrival { from, msg }| {
             let msg = to(msg);
             Arrival { from, msg }
         });
-        Log { records, last }
+        DeliveredLog {
+            receiver_state,
+            last,
+        }
     }
 }
 
-impl<M> Default for Log<M> {
+impl<M> Default for DeliveredLog<M> {
     fn default() -> Self {
-        Log {
-            records: Records::NONE,
+        DeliveredLog {
+            receiver_state: ReceiverState::EMPTY,
             last: None,
         }
     }
 }
 
-impl<M: Payload> Disk for Log<M> {
-    type Write = Receipt<M>;
+impl<M: Payload> Disk for DeliveredLog<M> {
+    type Write = DeliveryRecord<M>;
 
-    fn apply(&mut self, Receipt { place, arrival }: Receipt<M>) {
-        if let Some((stamp, watermark)) = place {
-            self.records.restore(arrival.from, stamp, watermark);
+    fn apply(&mut self, DeliveryRecord { position, arrival }: DeliveryRecord<M>) {
+        if let Some((stamp, watermark)) = position {
+            self.receiver_state.restore(arrival.from, stamp, watermark);
         }
         self.last = Some(arrival);
     }
 }
 
-/// One process's end of its links.
+/// One endpoint of a logged perfect link.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LoggedLink<M> {
-    exchange: Exchange<M>,
+    arq: Arq<M>,
 }
 
 impl<M: Payload> LoggedLink<M> {
-    /// The layer.
+    /// Creates a link with these retransmission settings.
     #[must_use]
-    pub const fn new(config: Retransmission) -> Self {
+    pub const fn new(config: RetransmissionConfig) -> Self {
         LoggedLink {
-            exchange: Exchange::new(config),
+            arq: Arq::new(config),
         }
     }
 
-    /// Bytes that its receiving side keeps: so many a sender, however many messages there were.
+    /// Returns the size of the receiver state in bytes. It depends on the number of senders, but not on the number of
+    /// messages.
     #[must_use]
-    pub fn window_bytes(&self) -> usize {
-        self.exchange.window_bytes()
+    pub fn receiver_state_bytes(&self) -> usize {
+        self.arq.receiver_state_bytes()
     }
 }
 
@@ -79,73 +94,72 @@ impl<M: Payload> Protocol for LoggedLink<M> {
     type Offers = Link<M, Logged>;
     type Needs = Net<Frame<M>>;
     type Timer = Retransmit;
-    type Disk = Log<M>;
+    type Disk = DeliveredLog<M>;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => self.on_boot(boot, fx),
-            Event::Request(transmit) => self.exchange.on_request(transmit, fx),
-            Event::Indication(arrival) => self.exchange.on_frame(arrival, fx),
-            Event::Timer(Retransmit) => self.exchange.on_timer(fx),
+            Event::Request(transmit) => self.arq.on_request(transmit, fx),
+            Event::Indication(arrival) => self.arq.on_frame(arrival, fx),
+            Event::Timer(Retransmit) => self.arq.on_timer(fx),
         }
     }
 }
 
 impl<M: Payload> LoggedLink<M> {
-    fn on_boot(&mut self, boot: Boot<Log<M>>, fx: &mut impl Effects<Self>) {
-        self.exchange.boot(boot.incarnation, boot.disk.records);
+    fn on_boot(&mut self, boot: Boot<DeliveredLog<M>>, fx: &mut impl Effects<Self>) {
+        self.arq.boot(boot.incarnation, boot.disk.receiver_state);
         if let Some(last) = boot.disk.last {
-            // It is not known whether the crash came before or after it was said.
+            // The crash may have occurred before the indication, so deliver the message again.
             fx.mark("link_said_again");
             fx.indicate(last);
         }
     }
 }
 
-impl<M: Payload> Carrier<M> for LoggedLink<M> {
-    type Above = Logged;
-    type Below = FairLoss;
+impl<M: Payload> ArqLayer<M> for LoggedLink<M> {
+    type Provided = Logged;
+    type Required = FairLoss;
 
-    fn keep(receipt: Receipt<M>, fx: &mut impl Effects<Self>) {
+    fn persist_delivery(receipt: DeliveryRecord<M>, fx: &mut impl Effects<Self>) {
         fx.persist(receipt);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::exchange::{Pace, Rto, Stamp};
+    use super::super::arq::{CongestionControl, Rto, TransmissionId};
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
     const ONE: NodeId = NodeId(1);
 
-    fn bench() -> Rig<LoggedLink<u8>> {
-        Rig::new(LoggedLink::new(Retransmission {
-            rto: Rto::Fixed(Span::from_millis(1)),
-            attempts: None,
-            backlog: 3,
-            pace: Pace::Full,
+    fn new_harness() -> TestHarness<LoggedLink<u8>> {
+        TestHarness::new(LoggedLink::new(RetransmissionConfig {
+            rto: Rto::Fixed(SimDuration::from_millis(1)),
+            max_attempts: None,
+            max_backlog: 3,
+            congestion_control: CongestionControl::Disabled,
         }))
     }
 
     fn copy(seq: u64, base: u64) -> Arrival<Frame<u8>> {
-        let stamp = Stamp {
+        let id = TransmissionId {
             incarnation: 0,
             seq,
             attempt: 0,
         };
-        let msg = Frame::Msg {
-            stamp,
-            base,
-            msg: 7,
-        };
+        let msg = Frame::Msg { id, base, msg: 7 };
         Arrival { from: ONE, msg }
     }
 
-    const SAID: Effect<LoggedLink<u8>> = Effect::Indicate(Arrival { from: ONE, msg: 7 });
+    const DELIVERED: Effect<LoggedLink<u8>> = Effect::Indicate(Arrival { from: ONE, msg: 7 });
 
-    /// What the effects leave on the disk.
-    fn written(effects: &[Effect<LoggedLink<u8>>], mut disk: Log<u8>) -> Log<u8> {
+    /// Applies the writes in `effects` to `disk`.
+    fn apply_writes(
+        effects: &[Effect<LoggedLink<u8>>],
+        mut disk: DeliveredLog<u8>,
+    ) -> DeliveredLog<u8> {
         for effect in effects {
             if let Effect::Persist(write) = effect {
                 disk.apply(write.clone());
@@ -154,59 +168,72 @@ mod tests {
         disk
     }
 
-    /// LPL: a message is in stable storage, then it is delivered, then its sender may forget it.
+    /// The order required by LPL: persist the message, deliver it, and only then acknowledge it.
     #[test]
     fn logs_then_delivers_then_acknowledges() {
-        let mut rig = bench();
-        let effects = rig.boot().indication(copy(0, 0)).effects();
+        let mut harness = new_harness();
+        let effects = harness.boot().indication(copy(0, 0)).effects();
         assert!(matches!(
             effects[..],
-            [Effect::Persist(_), SAID, Effect::Request(_)]
+            [Effect::Persist(_), DELIVERED, Effect::Request(_)]
         ));
     }
 
-    /// A crash after the write but before the indication: the next life says it, and drops the copy that comes again.
+    /// After a crash between the write and the indication, the next incarnation delivers the message and drops its
+    /// retransmission.
     #[test]
-    fn says_the_last_one_again_and_no_other() {
-        let mut rig = bench();
-        let effects = rig.boot().indication(copy(3, 1)).effects();
-        let mut disk = written(&effects, Log::default());
+    fn redelivers_only_last_message_after_restart() {
+        let mut harness = new_harness();
+        let effects = harness.boot().indication(copy(3, 1)).effects();
+        let mut disk = apply_writes(&effects, DeliveredLog::default());
         for incarnation in 1..3 {
-            let mut next = bench();
+            let mut restarted = new_harness();
             let boot = Boot {
                 disk: disk.clone(),
                 incarnation,
             };
-            assert_eq!(next.boot_with(boot).effects(), [SAID]);
-            let again = next.indication(copy(3, 1)).effects();
-            assert!(matches!(again[..], [Effect::Request(_)]), "an ack, no more");
-            // The base it had seen is remembered too: 0 was given up or delivered long ago.
-            assert!(!next.indication(copy(0, 0)).effects().contains(&SAID));
-            let effects = next
+            assert_eq!(restarted.boot_with(boot).effects(), [DELIVERED]);
+            let duplicate_effects = restarted.indication(copy(3, 1)).effects();
+            assert!(
+                matches!(duplicate_effects[..], [Effect::Request(_)]),
+                "a duplicate is only acknowledged"
+            );
+            // The sender's base is persisted too, so sequence number 0 counts as already delivered or abandoned.
+            assert!(
+                !restarted
+                    .indication(copy(0, 0))
+                    .effects()
+                    .contains(&DELIVERED)
+            );
+            let effects = restarted
                 .indication(copy(3 + u64::from(incarnation), 1))
                 .effects();
-            assert!(effects.contains(&SAID), "what is new is delivered");
-            disk = written(&effects, disk);
+            assert!(effects.contains(&DELIVERED), "new messages are delivered");
+            disk = apply_writes(&effects, disk);
         }
     }
 
     #[test]
-    fn logs_what_it_sends_to_itself() {
-        let mut rig = bench();
+    fn logs_messages_to_self() {
+        let mut harness = new_harness();
         let own = Arrival {
             from: NodeId(0),
             msg: Frame::Own(7),
         };
-        let effects = rig.boot().indication(own).effects();
+        let effects = harness.boot().indication(own).effects();
         assert!(matches!(
             effects[..],
             [Effect::Persist(_), Effect::Indicate(_)]
         ));
-        assert!(written(&effects, Log::default()).last.is_some());
+        assert!(
+            apply_writes(&effects, DeliveredLog::default())
+                .last
+                .is_some()
+        );
     }
 
     #[test]
-    fn a_first_life_has_nothing_to_say() {
-        assert_eq!(bench().boot().effects(), []);
+    fn first_boot_delivers_nothing() {
+        assert_eq!(new_harness().boot().effects(), []);
     }
 }

@@ -1,41 +1,41 @@
-//! Point-to-point links (CGR ch. 2.4).
+//! Point-to-point links (Cachin, Guerraoui and Rodrigues, §2.4).
 
 mod any;
+mod any_message;
+mod arq;
 mod assumed;
 mod authenticated;
 mod batching;
-mod body;
-mod chosen;
-mod eliminate;
-mod exchange;
+mod configured;
+mod eliminate_duplicates;
 mod fifo;
 mod flooding;
-mod itself;
-mod kept;
+mod identity;
 mod logged;
 mod perfect;
 pub mod property;
-mod routed;
-mod sharing;
+mod routing;
+mod shared;
+mod storage;
 mod stubborn;
 
-pub use any::{AnyLink, OnWire};
-pub use assumed::Assumed;
-pub use authenticated::{AuthenticFairLoss, Authenticator, Keyring, PairKeys, Sealed, Tag};
-pub use batching::{Batch, Batching, BatchingLink};
-pub use body::Body;
-pub use chosen::{AnyFrame, LinkChoice};
-pub use eliminate::{EliminateDuplicates, Numbered};
-pub use exchange::{
-    BACKLOG, Frame, Pace, Receipt, Records, Retransmission, Retransmit, Rto, Stamp, WINDOW,
-    Watermark,
+pub use any::{AnyLink, WireMessage};
+pub use any_message::AnyMessage;
+pub use arq::{
+    CongestionControl, DEFAULT_MAX_BACKLOG, DeliveryRecord, Frame, ReceiverState,
+    RetransmissionConfig, Retransmit, Rto, TransmissionId, WINDOW_SIZE, Watermark,
 };
-pub use fifo::{FifoFrame, FifoLink, Stream};
+pub use assumed::AssumedLink;
+pub use authenticated::{AuthenticFairLoss, Authenticator, Keyring, MacTag, PairKeys, Sealed};
+pub use batching::{Batch, BatchConfig, BatchingLink};
+pub use configured::{AnyFrame, LinkConfig};
+pub use eliminate_duplicates::{EliminateDuplicates, Numbered};
+pub use fifo::{FifoFrame, FifoLink, StreamId};
 pub use flooding::{Flooded, Flooding, Ttl};
-pub use itself::Itself;
-pub use kept::{Keep, Kept};
-pub use logged::{Log, LoggedLink};
-pub use perfect::{Improves, PerfectLink};
-pub use routed::Hop;
-pub use sharing::Sharing;
-pub use stubborn::{StubbornLink, Stubbornness, Until};
+pub use identity::IdentityLink;
+pub use logged::{DeliveredLog, LoggedLink};
+pub use perfect::{PerfectLink, Upgradable};
+pub use routing::Hop;
+pub use shared::SharedLink;
+pub use storage::{LinkStorage, LinkWrite};
+pub use stubborn::{RetransmitUntil, StubbornConfig, StubbornLink};

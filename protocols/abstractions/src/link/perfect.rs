@@ -1,14 +1,23 @@
-//! A perfect link that can stop: acknowledges, repeats what is not acknowledged, delivers the first copy.
+//! A perfect link that uses acks, retransmits unacknowledged messages and drops duplicates.
 //!
-//! Source: Cachin, Guerraoui, Rodrigues, Alg. 2.2, whose set of all messages ever delivered becomes a watermark and a
-//! window, and whose retransmission for ever ends with an ack; timeouts by RFC 6298. Needs fair-loss links, offers
-//! perfect ones (PL1 to PL3); over authenticated fair-loss links it offers authenticated ones (AL1 to AL3).
-//! Cost: 2 messages where nothing is lost; with a loss p of messages and q of acks 1/((1−p)(1−q)) transmissions and
-//! 1/(1−q) acks. One message delay if the first copy arrives. Quiet once everything is acknowledged.
-//! Model: crash-stop, any number of crashes. Its memory is volatile: a process that recovers from a crash has forgotten
-//! what it had to send, and may deliver again what it delivered without its ack getting through ([`LoggedLink`] does
-//! not). Toward a receiver that has crashed for good it repeats itself for ever, unless `attempts` ends it, and then PL1
-//! is no longer promised.
+//! Unlike the textbook algorithm, this link stops retransmitting when an ack arrives, so it becomes idle once all
+//! messages are acknowledged. It also replaces the unbounded `delivered` set with a watermark and a sliding window.
+//!
+//! * Sources: Cachin, Guerraoui and Rodrigues, algorithm 2.2; RFC 6298 (retransmission timeout).
+//! * Requires: fair-loss links.
+//! * Provides: perfect links (PL1 to PL3). Over authenticated fair-loss links, it provides authenticated perfect links
+//!   (AL1 to AL3).
+//! * Cost: 2 messages without loss. With loss probability p for messages and q for acks, it takes 1/((1−p)(1−q))
+//!   transmissions and 1/(1−q) acks on average. Delivery takes one message delay if the first copy arrives.
+//! * Fault model: crash-stop, with any number of crashes.
+//!
+//! # Limitations
+//!
+//! The state is volatile. A restarted process loses its unacknowledged messages, and may redeliver messages whose acks
+//! were lost. [`LoggedLink`] remembers its deliveries across restarts.
+//!
+//! The link retransmits forever to a receiver that has crashed permanently. Setting `max_attempts` prevents this, but
+//! the link then no longer guarantees PL1.
 //!
 //! [`LoggedLink`]: super::LoggedLink
 
@@ -16,96 +25,99 @@ use core::marker::PhantomData;
 
 use sim_core::kernel::prelude::*;
 
-use super::exchange::{Carrier, Exchange, Frame, Receipt, Records, Retransmission, Retransmit};
+use super::arq::{
+    Arq, ArqLayer, DeliveryRecord, Frame, ReceiverState, RetransmissionConfig, Retransmit,
+};
 
-/// A guarantee that acks and retransmission make better.
-pub trait Improves: Guarantee {
-    /// How good it becomes.
-    type To: Guarantee;
+/// A link guarantee that acks and retransmission can strengthen.
+pub trait Upgradable: Guarantee {
+    /// The resulting guarantee.
+    type Upgraded: Guarantee;
 }
 
-impl Improves for FairLoss {
-    type To = Perfect;
+impl Upgradable for FairLoss {
+    type Upgraded = Perfect;
 }
 
-/// One process's end of its links; `B` is what the link below promises.
+/// One endpoint of a perfect link. `B` is the guarantee of the link below.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct PerfectLink<M, B = FairLoss> {
-    exchange: Exchange<M>,
-    below: PhantomData<fn() -> B>,
+    arq: Arq<M>,
+    marker: PhantomData<fn() -> B>,
 }
 
-impl<M: Payload, B: Improves> PerfectLink<M, B> {
-    /// The layer.
+impl<M: Payload, B: Upgradable> PerfectLink<M, B> {
+    /// Creates a link with these retransmission settings.
     #[must_use]
-    pub const fn new(config: Retransmission) -> Self {
+    pub const fn new(config: RetransmissionConfig) -> Self {
         PerfectLink {
-            exchange: Exchange::new(config),
-            below: PhantomData,
+            arq: Arq::new(config),
+            marker: PhantomData,
         }
     }
 
-    /// Bytes that its receiving side keeps: so many a sender, however many messages there were.
+    /// Returns the size of the receiver state in bytes. It depends on the number of senders, but not on the number of
+    /// messages.
     #[must_use]
-    pub fn window_bytes(&self) -> usize {
-        self.exchange.window_bytes()
+    pub fn receiver_state_bytes(&self) -> usize {
+        self.arq.receiver_state_bytes()
     }
 }
 
-impl<M: Payload, B: Improves> Protocol for PerfectLink<M, B> {
-    type Offers = Link<M, B::To>;
+impl<M: Payload, B: Upgradable> Protocol for PerfectLink<M, B> {
+    type Offers = Link<M, B::Upgraded>;
     type Needs = Link<Frame<M>, B>;
     type Timer = Retransmit;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(boot) => self.exchange.boot(boot.incarnation, Records::NONE),
-            Event::Request(transmit) => self.exchange.on_request(transmit, fx),
-            Event::Indication(arrival) => self.exchange.on_frame(arrival, fx),
-            Event::Timer(Retransmit) => self.exchange.on_timer(fx),
+            Event::Boot(boot) => self.arq.boot(boot.incarnation, ReceiverState::EMPTY),
+            Event::Request(transmit) => self.arq.on_request(transmit, fx),
+            Event::Indication(arrival) => self.arq.on_frame(arrival, fx),
+            Event::Timer(Retransmit) => self.arq.on_timer(fx),
         }
     }
 }
 
-impl<M: Payload, B: Improves> Carrier<M> for PerfectLink<M, B> {
-    type Above = B::To;
-    type Below = B;
+impl<M: Payload, B: Upgradable> ArqLayer<M> for PerfectLink<M, B> {
+    type Provided = B::Upgraded;
+    type Required = B;
 
-    /// Volatile: what a crash takes is gone.
-    fn keep(_: Receipt<M>, _: &mut impl Effects<Self>) {}
+    /// Does nothing, because this link has no stable storage.
+    fn persist_delivery(_: DeliveryRecord<M>, _: &mut impl Effects<Self>) {}
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::exchange::{Pace, Rto, Stamp, WINDOW};
+    use super::super::arq::{CongestionControl, Rto, TransmissionId, WINDOW_SIZE};
     use super::*;
     use alloc::vec::Vec;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
-    type Perfectly = PerfectLink<u16>;
+    type TestLink = PerfectLink<u16>;
 
     const ONE: NodeId = NodeId(1);
-    const MS: Span = Span::from_millis(1);
+    const MS: SimDuration = SimDuration::from_millis(1);
 
-    fn bench(rto: Rto, attempts: Option<u32>) -> Rig<Perfectly> {
-        let config = Retransmission {
+    fn new_harness(rto: Rto, max_attempts: Option<u32>) -> TestHarness<TestLink> {
+        let config = RetransmissionConfig {
             rto,
-            attempts,
-            backlog: 3,
-            pace: Pace::Full,
+            max_attempts,
+            max_backlog: 3,
+            congestion_control: CongestionControl::Disabled,
         };
-        let mut rig = Rig::new(PerfectLink::new(config));
-        rig.boot();
-        rig
+        let mut harness = TestHarness::new(PerfectLink::new(config));
+        harness.boot();
+        harness
     }
 
-    fn fixed() -> Rig<Perfectly> {
-        bench(Rto::Fixed(MS), None)
+    fn fixed_rto_harness() -> TestHarness<TestLink> {
+        new_harness(Rto::Fixed(MS), None)
     }
 
-    fn stamp(seq: u64, attempt: u32) -> Stamp {
-        Stamp {
+    fn stamp(seq: u64, attempt: u32) -> TransmissionId {
+        TransmissionId {
             incarnation: 0,
             seq,
             attempt,
@@ -119,77 +131,85 @@ mod tests {
         }
     }
 
-    fn sent(to: u32, msg: Frame<u16>) -> Effect<Perfectly> {
+    fn sent(to: u32, msg: Frame<u16>) -> Effect<TestLink> {
         let to = Group::One(NodeId(to));
         Effect::Request(Transmit { to, msg })
     }
 
-    fn data(stamp: Stamp, base: u64, msg: u16) -> Frame<u16> {
-        Frame::Msg { stamp, base, msg }
+    fn data(id: TransmissionId, base: u64, msg: u16) -> Frame<u16> {
+        Frame::Msg { id, base, msg }
     }
 
     fn from_one(msg: Frame<u16>) -> Arrival<Frame<u16>> {
         Arrival { from: ONE, msg }
     }
 
-    fn delivered(msg: u16) -> Effect<Perfectly> {
+    fn delivered(msg: u16) -> Effect<TestLink> {
         Effect::Indicate(Arrival { from: ONE, msg })
     }
 
     #[test]
-    fn repeats_until_it_is_acknowledged_and_then_rests() {
-        let mut rig = fixed();
-        let first = rig.request(to_one(7)).effects();
+    fn retransmits_until_acknowledged() {
+        let mut harness = fixed_rto_harness();
+        let first = harness.request(to_one(7)).effects();
         let armed = Effect::Arm(Retransmit, MS);
         assert_eq!(first, [sent(1, data(stamp(0, 0), 0, 7)), armed.clone()]);
-        let again = rig.wait(MS).timer(Retransmit).effects();
-        assert_eq!(again, [sent(1, data(stamp(0, 1), 0, 7)), armed]);
-        assert_eq!(rig.marks(), ["link_retransmitted"]);
+        let retransmitted = harness.advance(MS).timer(Retransmit).effects();
+        assert_eq!(retransmitted, [sent(1, data(stamp(0, 1), 0, 7)), armed]);
+        assert_eq!(harness.marks(), ["link_retransmitted"]);
         let ack = from_one(Frame::Ack(stamp(0, 0)));
-        let rest = rig.indication(ack.clone()).effects();
-        assert_eq!(rest, [Effect::Disarm(Retransmit)]);
-        assert_eq!(rig.indication(ack).effects(), [], "a second ack");
+        let after_ack = harness.indication(ack.clone()).effects();
+        assert_eq!(after_ack, [Effect::Disarm(Retransmit)]);
+        assert_eq!(
+            harness.indication(ack).effects(),
+            [],
+            "a duplicate ack is ignored"
+        );
     }
 
-    /// A link that acknowledges and drops what comes after a later message loses it for good: its sender has stopped.
+    /// If the link acknowledged and dropped a reordered message, the sender would stop retransmitting and the message
+    /// would be lost.
     #[test]
-    fn delivers_what_arrives_after_a_later_one() {
-        let mut rig = fixed();
+    fn delivers_reordered_messages() {
+        let mut harness = fixed_rto_harness();
         for seq in [1, 0, 2] {
             let (stamp, msg) = (stamp(seq, 0), 70 + u16::try_from(seq).unwrap());
-            let told = rig.indication(from_one(data(stamp, 0, msg))).effects();
-            assert_eq!(told, [delivered(msg), sent(1, Frame::Ack(stamp))]);
+            let effects = harness.indication(from_one(data(stamp, 0, msg))).effects();
+            assert_eq!(effects, [delivered(msg), sent(1, Frame::Ack(stamp))]);
         }
     }
 
-    /// PL2: its ack may have been lost, so a copy is acknowledged, by its own number, and dropped.
+    /// PL2: a duplicate is dropped. It is still acknowledged with its own attempt number, because the first ack may
+    /// have been lost.
     #[test]
-    fn acknowledges_copies_and_delivers_one() {
-        let mut rig = fixed();
-        rig.indication(from_one(data(stamp(0, 0), 0, 7))).effects();
+    fn acknowledges_and_drops_duplicates() {
+        let mut harness = fixed_rto_harness();
+        harness
+            .indication(from_one(data(stamp(0, 0), 0, 7)))
+            .effects();
         let copy = from_one(data(stamp(0, 1), 0, 7));
-        let told = rig.indication(copy).effects();
-        assert_eq!(told, [sent(1, Frame::Ack(stamp(0, 1)))]);
+        let effects = harness.indication(copy).effects();
+        assert_eq!(effects, [sent(1, Frame::Ack(stamp(0, 1)))]);
     }
 
     #[test]
-    fn drops_what_no_honest_sender_sends() {
-        let mut rig = fixed();
-        rig.indication(from_one(data(stamp(WINDOW, 0), 0, 7)));
-        assert_eq!(rig.marks(), ["link_above_window"]);
-        rig.indication(from_one(Frame::Own(7)));
-        assert_eq!(rig.marks(), ["link_misplaced"]);
-        assert_eq!(rig.effects(), []);
+    fn drops_invalid_frames() {
+        let mut harness = fixed_rto_harness();
+        harness.indication(from_one(data(stamp(WINDOW_SIZE, 0), 0, 7)));
+        assert_eq!(harness.marks(), ["link_above_window"]);
+        harness.indication(from_one(Frame::Own(7)));
+        assert_eq!(harness.marks(), ["link_misplaced"]);
+        assert_eq!(harness.effects(), []);
     }
 
     #[test]
-    fn a_group_send_is_one_frame_a_receiver_and_one_to_oneself_is_not_repeated() {
-        let mut rig = fixed();
+    fn group_send_retransmits_to_each_receiver_except_self() {
+        let mut harness = fixed_rto_harness();
         let to_all = Transmit {
             to: Group::All,
             msg: 7,
         };
-        let effects = rig.request(to_all).effects();
+        let effects = harness.request(to_all).effects();
         let armed = Effect::Arm(Retransmit, MS);
         let [own, one, two] = [
             sent(0, Frame::Own(7)),
@@ -197,113 +217,136 @@ mod tests {
             sent(2, data(stamp(0, 0), 0, 7)),
         ];
         assert_eq!(effects, [own, one.clone(), armed.clone(), two.clone()]);
-        let again = rig.wait(MS).timer(Retransmit).effects();
+        let retransmitted = harness.advance(MS).timer(Retransmit).effects();
         let second = |to| sent(to, data(stamp(0, 1), 0, 7));
-        assert_eq!(again, [second(1), second(2), armed]);
+        assert_eq!(retransmitted, [second(1), second(2), armed]);
     }
 
-    /// The window is full after 1,024 numbers from the first that is missing; then three may wait, and no more.
+    /// The send window holds 1,024 sequence numbers from the lowest unacknowledged one, and the backlog holds three
+    /// more messages.
     #[test]
-    fn bounds_what_is_under_way_and_what_waits() {
-        let mut rig = fixed();
+    fn send_window_and_backlog_are_bounded() {
+        let mut harness = fixed_rto_harness();
         for msg in 0..1_024 + 5 {
-            rig.request(to_one(msg));
+            harness.request(to_one(msg));
         }
-        assert_eq!(rig.marks(), ["link_backlog_full"; 2]);
-        let is_sent = |effect: &Effect<Perfectly>| matches!(effect, Effect::Request(_));
-        assert_eq!(rig.effects().into_iter().filter(is_sent).count(), 1_024);
-        rig.indication(from_one(Frame::Ack(stamp(5, 0))));
-        assert_eq!(rig.effects(), [], "0 is still missing");
-        rig.indication(from_one(Frame::Ack(stamp(0, 0))));
+        assert_eq!(harness.marks(), ["link_backlog_full"; 2]);
+        let is_sent = |effect: &Effect<TestLink>| matches!(effect, Effect::Request(_));
+        assert_eq!(harness.effects().into_iter().filter(is_sent).count(), 1_024);
+        harness.indication(from_one(Frame::Ack(stamp(5, 0))));
+        assert_eq!(
+            harness.effects(),
+            [],
+            "sequence number 0 is still unacknowledged"
+        );
+        harness.indication(from_one(Frame::Ack(stamp(0, 0))));
         let next = sent(1, data(stamp(1_024, 0), 1, 1_024));
-        assert_eq!(rig.effects(), [next]);
+        assert_eq!(harness.effects(), [next]);
     }
 
     #[test]
-    fn gives_up_if_it_is_told_to_and_tells_the_receiver_by_its_base() {
-        let mut rig = bench(Rto::Fixed(MS), Some(2));
-        rig.request(to_one(7)).wait(MS).timer(Retransmit).effects();
-        assert_eq!(rig.wait(MS).timer(Retransmit).effects(), []);
-        assert_eq!(rig.marks(), ["link_retransmitted", "link_gave_up"]);
-        let next = rig.request(to_one(8)).effects();
+    fn gives_up_after_max_attempts_and_advances_base() {
+        let mut harness = new_harness(Rto::Fixed(MS), Some(2));
+        harness
+            .request(to_one(7))
+            .advance(MS)
+            .timer(Retransmit)
+            .effects();
+        assert_eq!(harness.advance(MS).timer(Retransmit).effects(), []);
+        assert_eq!(harness.marks(), ["link_retransmitted", "link_gave_up"]);
+        let next = harness.request(to_one(8)).effects();
         assert_eq!(next[0], sent(1, data(stamp(1, 0), 1, 8)));
     }
 
-    /// The ack says which transmission it answers, so a round trip is never measured from the wrong one.
+    /// An ack echoes the attempt number, so RTT samples are never ambiguous.
     #[test]
-    fn waits_as_long_as_round_trips_tell_it() {
-        let mut rig = bench(Rto::Estimated, None);
-        let arms = |effects: Vec<Effect<Perfectly>>| {
-            let span = |effect| match effect {
-                Effect::Arm(Retransmit, span) => Some(span),
+    fn rto_follows_rtt_samples() {
+        let mut harness = new_harness(Rto::Estimated, None);
+        let timeouts = |effects: Vec<Effect<TestLink>>| {
+            let timeout = |effect| match effect {
+                Effect::Arm(Retransmit, timeout) => Some(timeout),
                 _ => None,
             };
-            effects.into_iter().filter_map(span).collect::<Vec<_>>()
+            effects.into_iter().filter_map(timeout).collect::<Vec<_>>()
         };
         assert_eq!(
-            arms(rig.request(to_one(7)).effects()),
-            [Span::from_millis(200)]
+            timeouts(harness.request(to_one(7)).effects()),
+            [SimDuration::from_millis(200)]
         );
-        // Repeated: the wait doubles, here with the least scatter of all.
-        let rig = rig.choices(&[0]).wait(Span::from_millis(200));
+        // The retransmission doubles the timeout. The scripted draw selects the lowest jitter, -10%.
+        let harness = harness.choices(&[0]).advance(SimDuration::from_millis(200));
         assert_eq!(
-            arms(rig.timer(Retransmit).effects()),
-            [Span::from_millis(360)]
+            timeouts(harness.timer(Retransmit).effects()),
+            [SimDuration::from_millis(360)]
         );
-        // The second transmission is answered after 40 ms: SRTT 40, RTTVAR 20.
+        // The second transmission is acknowledged after 40 ms, so SRTT = 40 ms and RTTVAR = 20 ms.
         let ack = from_one(Frame::Ack(stamp(0, 1)));
-        rig.wait(Span::from_millis(40)).indication(ack).effects();
+        harness
+            .advance(SimDuration::from_millis(40))
+            .indication(ack)
+            .effects();
         assert_eq!(
-            arms(rig.request(to_one(8)).effects()),
-            [Span::from_millis(120)]
+            timeouts(harness.request(to_one(8)).effects()),
+            [SimDuration::from_millis(120)]
         );
     }
 
-    /// Whoever acknowledges another message is up: no reason to wait longer for this one.
+    /// An ack for another message shows that the receiver is up, so the backoff is reset.
     #[test]
     fn backs_off_only_while_the_receiver_is_silent() {
-        let mut rig = bench(Rto::Estimated, None);
-        let wait = |rig: &mut Rig<Perfectly>| {
-            let effects = rig.choices(&[500]).timer(Retransmit).effects();
+        let mut harness = new_harness(Rto::Estimated, None);
+        let wait = |harness: &mut TestHarness<TestLink>| {
+            let effects = harness.choices(&[500]).timer(Retransmit).effects();
             match effects.last() {
-                Some(Effect::Arm(Retransmit, span)) => *span,
+                Some(Effect::Arm(Retransmit, timeout)) => *timeout,
                 other => panic!("{other:?}"),
             }
         };
-        rig.request(to_one(7)).wait(Span::from_millis(200));
-        assert_eq!(wait(&mut rig), Span::from_millis(400));
-        rig.wait(Span::from_millis(390)).request(to_one(8));
-        // It comes back after 10 ms: SRTT 10, RTTVAR 5.
-        rig.wait(Span::from_millis(10));
-        rig.indication(from_one(Frame::Ack(stamp(1, 0)))).effects();
-        assert_eq!(wait(&mut rig), Span::from_millis(30));
+        harness
+            .request(to_one(7))
+            .advance(SimDuration::from_millis(200));
+        assert_eq!(wait(&mut harness), SimDuration::from_millis(400));
+        harness
+            .advance(SimDuration::from_millis(390))
+            .request(to_one(8));
+        // The ack arrives after 10 ms, so SRTT = 10 ms and RTTVAR = 5 ms.
+        harness.advance(SimDuration::from_millis(10));
+        harness
+            .indication(from_one(Frame::Ack(stamp(1, 0))))
+            .effects();
+        assert_eq!(wait(&mut harness), SimDuration::from_millis(30));
     }
 
     #[test]
-    fn lives_are_kept_apart() {
-        let mut rig = fixed();
-        let of = |incarnation, seq| Stamp {
+    fn incarnations_have_separate_sequence_numbers() {
+        let mut harness = fixed_rto_harness();
+        let id = |incarnation, seq| TransmissionId {
             incarnation,
             seq,
             attempt: 0,
         };
-        rig.boot_with(Boot {
+        harness.boot_with(Boot {
             disk: (),
             incarnation: 1,
         });
-        rig.request(to_one(7)).effects();
-        // An ack for what the former life sent.
-        assert_eq!(rig.indication(from_one(Frame::Ack(of(0, 0)))).effects(), []);
-        // The peer recovers: its numbers begin anew, and what its former life sent comes too late.
-        for (stamp, new) in [(of(0, 0), true), (of(1, 0), true), (of(0, 1), false)] {
-            let told = rig.indication(from_one(data(stamp, 0, 7))).effects();
-            assert_eq!(told.contains(&delivered(7)), new, "{stamp:?}");
+        harness.request(to_one(7)).effects();
+        // An ack for a message from the previous incarnation is ignored.
+        assert_eq!(
+            harness.indication(from_one(Frame::Ack(id(0, 0)))).effects(),
+            []
+        );
+        // The peer restarts. Its sequence numbers start at 0 again, and frames from its previous incarnation are
+        // dropped.
+        for (stamp, new) in [(id(0, 0), true), (id(1, 0), true), (id(0, 1), false)] {
+            let effects = harness.indication(from_one(data(stamp, 0, 7))).effects();
+            assert_eq!(effects.contains(&delivered(7)), new, "{stamp:?}");
         }
-        assert_eq!(rig.marks(), ["link_former_life"]);
-        // This process has no record of what its former life got; the base tells it.
-        let told = rig
-            .indication(from_one(data(of(1, 90_000), 89_999, 9)))
+        assert_eq!(harness.marks(), ["link_former_life"]);
+        // This process has no record of the messages that its previous incarnation received, so it resumes from the
+        // sender's base.
+        let effects = harness
+            .indication(from_one(data(id(1, 90_000), 89_999, 9)))
             .effects();
-        assert_eq!(told, [delivered(9), sent(1, Frame::Ack(of(1, 90_000)))]);
+        assert_eq!(effects, [delivered(9), sent(1, Frame::Ack(id(1, 90_000)))]);
     }
 }

@@ -1,65 +1,72 @@
-//! A stubborn link: sends again and again what it was ever asked to send.
+//! A stubborn link, which periodically retransmits every message that it has sent.
 //!
-//! Source: Cachin, Guerraoui, Rodrigues, Alg. 2.1 (Retransmit Forever). Needs fair-loss links, offers stubborn ones (SL1,
-//! SL2). Cost: as many messages a period as were ever sent; one message delay if the first copy arrives. Never quiet.
-//! Model: crash-stop, any number of crashes. Nobody drops duplicates: that is the perfect link's part.
-//! With [`Until::Acked`] it stops at the first ack. Then what is sent once is no longer delivered infinitely often, so SL1
-//! does not hold to the letter: a correct receiver gets it at least once.
+//! * Source: Cachin, Guerraoui and Rodrigues, algorithm 2.1 (Retransmit Forever).
+//! * Requires: fair-loss links.
+//! * Provides: stubborn links (SL1 and SL2). Duplicates are delivered; a perfect link on top removes them.
+//! * Cost: one transmission per interval for every message ever sent, so the link never becomes idle. Delivery takes
+//!   one message delay if the first copy arrives.
+//! * Fault model: crash-stop, with any number of crashes.
+//!
+//! With [`RetransmitUntil::Acked`], retransmission stops at the first ack. A correct receiver then delivers each
+//! message at least once instead of infinitely often, so SL1 does not strictly hold.
 
 use alloc::collections::BTreeMap;
 
 use sim_core::kernel::prelude::*;
 
-use super::exchange::{BACKLOG_FULL, Frame, MISPLACED, RETRANSMITTED, Retransmit, Stamp};
+use super::arq::{
+    BACKLOG_FULL, Frame, RETRANSMITTED, Retransmit, TransmissionId, UNEXPECTED_FRAME,
+};
 
-/// How a stubborn link repeats itself.
+/// The settings of a stubborn link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Stubbornness {
-    /// The time between two transmissions of everything, above zero.
-    pub every: Span,
-    /// How long it goes on.
-    pub until: Until,
-    /// How many messages it repeats; a group send counts once, with acks once a receiver. More are dropped.
-    pub most: u32,
+pub struct StubbornConfig {
+    /// The time between retransmissions. Must be greater than zero.
+    pub interval: SimDuration,
+    /// The condition that ends the retransmission of a message.
+    pub until: RetransmitUntil,
+    /// The maximum number of messages kept for retransmission. Further messages are dropped. A group send counts once
+    /// without acks, and once per receiver with acks.
+    pub max_messages: u32,
 }
 
-/// How long a message is repeated.
+/// The condition that ends the retransmission of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Until {
-    /// As published.
+pub enum RetransmitUntil {
+    /// Retransmit forever, as in the published algorithm.
     Forever,
-    /// Until its receiver has acknowledged it.
+    /// Retransmit until the receiver acknowledges the message.
     Acked,
 }
 
-/// One process's end of its links.
+/// One endpoint of a stubborn link.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct StubbornLink<M> {
-    config: Stubbornness,
+    config: StubbornConfig,
     incarnation: u32,
-    /// The number of the next message.
-    next: u64,
-    /// What is repeated, by number: the book's set `sent`.
-    sent: BTreeMap<u64, Repeated<M>>,
+    /// The sequence number of the next message.
+    next_seq: u64,
+    /// The algorithm's `sent` set: the messages to retransmit, by sequence number.
+    sent: BTreeMap<u64, SentMessage<M>>,
 }
 
-/// What is sent again and again.
+/// A message that is kept for retransmission.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Repeated<M> {
+struct SentMessage<M> {
     to: Group,
     msg: M,
-    /// The latest transmission.
+    /// The attempt number of the latest transmission, starting at 0.
     attempt: u32,
 }
 
 impl<M: Payload> StubbornLink<M> {
-    /// The layer.
+    /// Creates a link with these settings.
     #[must_use]
-    pub const fn new(config: Stubbornness) -> Self {
+    pub const fn new(config: StubbornConfig) -> Self {
         StubbornLink {
             config,
             incarnation: 0,
-            next: 0,
+            next_seq: 0,
             sent: BTreeMap::new(),
         }
     }
@@ -84,68 +91,70 @@ impl<M: Payload> Protocol for StubbornLink<M> {
 impl<M: Payload> StubbornLink<M> {
     fn on_send(&mut self, to: Group, msg: M, fx: &mut impl Effects<Self>) {
         match self.config.until {
-            // One body for the whole group: nobody answers, so receivers need not be told apart.
-            Until::Forever => self.begin(to, msg, fx),
-            Until::Acked => {
+            // Without acks, there is no per-receiver state, so one entry covers the whole group.
+            RetransmitUntil::Forever => self.start_sending(to, msg, fx),
+            RetransmitUntil::Acked => {
                 let me = fx.me();
                 for to in to.receivers(me, &fx.env().overlay) {
                     if to == me {
                         fx.send(me, Frame::Own(msg.clone()));
                     } else {
-                        self.begin(Group::One(to), msg.clone(), fx);
+                        self.start_sending(Group::One(to), msg.clone(), fx);
                     }
                 }
             }
         }
     }
 
-    fn begin(&mut self, to: Group, msg: M, fx: &mut impl Effects<Self>) {
-        if self.sent.len() >= self.config.most as usize {
+    fn start_sending(&mut self, to: Group, msg: M, fx: &mut impl Effects<Self>) {
+        if self.sent.len() >= self.config.max_messages as usize {
             fx.mark(BACKLOG_FULL);
             return;
         }
-        let seq = self.next;
-        self.next += 1;
-        let repeated = Repeated {
+        let seq = self.next_seq;
+        self.next_seq += 1;
+        let entry = SentMessage {
             to,
             msg,
             attempt: 0,
         };
-        fx.send(to, frame(self.incarnation, seq, &repeated));
+        fx.send(to, frame(self.incarnation, seq, &entry));
         if self.sent.is_empty() {
-            fx.arm(Retransmit, self.config.every);
+            fx.arm(Retransmit, self.config.interval);
         }
-        self.sent.insert(seq, repeated);
+        self.sent.insert(seq, entry);
     }
 
     fn on_timer(&mut self, fx: &mut impl Effects<Self>) {
-        for (seq, repeated) in &mut self.sent {
-            repeated.attempt = repeated.attempt.saturating_add(1);
+        for (seq, entry) in &mut self.sent {
+            entry.attempt = entry.attempt.saturating_add(1);
             fx.mark(RETRANSMITTED);
-            fx.send(repeated.to, frame(self.incarnation, *seq, repeated));
+            fx.send(entry.to, frame(self.incarnation, *seq, entry));
         }
         if !self.sent.is_empty() {
-            fx.arm(Retransmit, self.config.every);
+            fx.arm(Retransmit, self.config.interval);
         }
     }
 
     fn on_frame(&mut self, from: NodeId, frame: Frame<M>, fx: &mut impl Effects<Self>) {
         match frame {
-            Frame::Msg { stamp, msg, .. } => {
+            Frame::Msg { id, msg, .. } => {
                 fx.indicate(Arrival { from, msg });
-                if self.config.until == Until::Acked {
-                    fx.send(from, Frame::Ack(stamp));
+                if self.config.until == RetransmitUntil::Acked {
+                    fx.send(from, Frame::Ack(id));
                 }
             }
             Frame::Own(msg) if from == fx.me() => fx.indicate(Arrival { from, msg }),
-            Frame::Own(_) => fx.mark(MISPLACED),
-            Frame::Ack(stamp) => self.on_ack(from, stamp, fx),
+            Frame::Own(_) => fx.mark(UNEXPECTED_FRAME),
+            Frame::Ack(id) => self.on_ack(from, id, fx),
         }
     }
 
-    fn on_ack(&mut self, from: NodeId, stamp: Stamp, fx: &mut impl Effects<Self>) {
-        let meant = |repeated: &Repeated<M>| repeated.to == Group::One(from);
-        if stamp.incarnation != self.incarnation || !self.sent.get(&stamp.seq).is_some_and(meant) {
+    fn on_ack(&mut self, from: NodeId, stamp: TransmissionId, fx: &mut impl Effects<Self>) {
+        let was_sent_to_peer = |entry: &SentMessage<M>| entry.to == Group::One(from);
+        if stamp.incarnation != self.incarnation
+            || !self.sent.get(&stamp.seq).is_some_and(was_sent_to_peer)
+        {
             return;
         }
         self.sent.remove(&stamp.seq);
@@ -155,48 +164,44 @@ impl<M: Payload> StubbornLink<M> {
     }
 }
 
-/// Its latest transmission on the wire; nobody here asks for the base.
-fn frame<M: Payload>(incarnation: u32, seq: u64, repeated: &Repeated<M>) -> Frame<M> {
+/// Returns the frame for the latest transmission of a message. Stubborn links do not use `base`.
+fn frame<M: Payload>(incarnation: u32, seq: u64, entry: &SentMessage<M>) -> Frame<M> {
     Frame::Msg {
-        stamp: Stamp {
+        id: TransmissionId {
             incarnation,
             seq,
-            attempt: repeated.attempt,
+            attempt: entry.attempt,
         },
         base: 0,
-        msg: repeated.msg.clone(),
+        msg: entry.msg.clone(),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
-    const EVERY: Span = Span::from_millis(5);
-    const ARMED: Effect<StubbornLink<u8>> = Effect::Arm(Retransmit, EVERY);
+    const INTERVAL: SimDuration = SimDuration::from_millis(5);
+    const ARMED: Effect<StubbornLink<u8>> = Effect::Arm(Retransmit, INTERVAL);
 
-    fn bench(until: Until) -> Rig<StubbornLink<u8>> {
-        let mut rig = Rig::new(StubbornLink::new(Stubbornness {
-            every: EVERY,
+    fn new_harness(until: RetransmitUntil) -> TestHarness<StubbornLink<u8>> {
+        let mut harness = TestHarness::new(StubbornLink::new(StubbornConfig {
+            interval: INTERVAL,
             until,
-            most: 2,
+            max_messages: 2,
         }));
-        rig.boot();
-        rig
+        harness.boot();
+        harness
     }
 
     fn copy(seq: u64, attempt: u32, msg: u8) -> Frame<u8> {
-        let stamp = Stamp {
+        let id = TransmissionId {
             incarnation: 0,
             seq,
             attempt,
         };
-        Frame::Msg {
-            stamp,
-            base: 0,
-            msg,
-        }
+        Frame::Msg { id, base: 0, msg }
     }
 
     fn sent(to: Group, msg: Frame<u8>) -> Effect<StubbornLink<u8>> {
@@ -204,40 +209,40 @@ mod tests {
     }
 
     #[test]
-    fn sends_everything_again_for_ever() {
-        let mut rig = bench(Until::Forever);
+    fn retransmits_all_messages_forever() {
+        let mut harness = new_harness(RetransmitUntil::Forever);
         let to = Group::Others;
-        let first = rig.request(Transmit { to, msg: 7 }).effects();
+        let first = harness.request(Transmit { to, msg: 7 }).effects();
         assert_eq!(first, [sent(to, copy(0, 0, 7)), ARMED]);
-        let second = rig.request(Transmit { to, msg: 8 }).effects();
+        let second = harness.request(Transmit { to, msg: 8 }).effects();
         assert_eq!(second, [sent(to, copy(1, 0, 8))]);
-        rig.request(Transmit { to, msg: 9 });
-        assert_eq!(rig.marks(), ["link_backlog_full"]);
+        harness.request(Transmit { to, msg: 9 });
+        assert_eq!(harness.marks(), ["link_backlog_full"]);
         for attempt in 1..5 {
-            let again =
+            let retransmitted =
                 [0, 1].map(|seq| sent(to, copy(seq, attempt, 7 + u8::try_from(seq).unwrap())));
-            let expected = [&again[..], &[ARMED]].concat();
-            assert_eq!(rig.timer(Retransmit).effects(), expected);
+            let expected = [&retransmitted[..], &[ARMED]].concat();
+            assert_eq!(harness.timer(Retransmit).effects(), expected);
         }
     }
 
     #[test]
     fn delivers_every_copy() {
-        let mut rig = bench(Until::Forever);
+        let mut harness = new_harness(RetransmitUntil::Forever);
         let from = NodeId(1);
         for attempt in 0..3 {
             let msg = copy(0, attempt, 7);
-            let said = rig.indication(Arrival { from, msg }).effects();
-            assert_eq!(said, [Effect::Indicate(Arrival { from, msg: 7 })]);
+            let effects = harness.indication(Arrival { from, msg }).effects();
+            assert_eq!(effects, [Effect::Indicate(Arrival { from, msg: 7 })]);
         }
     }
 
     #[test]
-    fn stops_at_the_ack_of_the_one_it_was_meant_for() {
-        let mut rig = bench(Until::Acked);
+    fn stops_only_on_ack_from_addressed_receiver() {
+        let mut harness = new_harness(RetransmitUntil::Acked);
         let (one, two) = (NodeId(1), NodeId(2));
         let to = Group::All;
-        let first = rig.request(Transmit { to, msg: 7 }).effects();
+        let first = harness.request(Transmit { to, msg: 7 }).effects();
         let expected = [
             sent(Group::One(NodeId(0)), Frame::Own(7)),
             sent(Group::One(one), copy(0, 0, 7)),
@@ -246,7 +251,7 @@ mod tests {
         ];
         assert_eq!(first, expected);
         let ack = |from, seq| {
-            let stamp = Stamp {
+            let stamp = TransmissionId {
                 incarnation: 0,
                 seq,
                 attempt: 0,
@@ -254,11 +259,15 @@ mod tests {
             let msg = Frame::Ack(stamp);
             Arrival { from, msg }
         };
-        assert_eq!(rig.indication(ack(two, 0)).effects(), [], "not its message");
-        assert_eq!(rig.indication(ack(one, 0)).effects(), []);
-        let again = rig.timer(Retransmit).effects();
-        assert_eq!(again, [sent(Group::One(two), copy(1, 1, 7)), ARMED]);
-        let rest = rig.indication(ack(two, 1)).effects();
-        assert_eq!(rest, [Effect::Disarm(Retransmit)]);
+        assert_eq!(
+            harness.indication(ack(two, 0)).effects(),
+            [],
+            "the ack is from the wrong receiver"
+        );
+        assert_eq!(harness.indication(ack(one, 0)).effects(), []);
+        let retransmitted = harness.timer(Retransmit).effects();
+        assert_eq!(retransmitted, [sent(Group::One(two), copy(1, 1, 7)), ARMED]);
+        let after_last_ack = harness.indication(ack(two, 1)).effects();
+        assert_eq!(after_last_ack, [Effect::Disarm(Retransmit)]);
     }
 }

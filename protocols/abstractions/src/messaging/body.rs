@@ -1,34 +1,36 @@
-//! What a message has to say besides what the model knows of it: only its size matters.
+//! Message bodies. The simulation models only their size.
 
 use core::fmt;
 
 use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// So many bytes, of which nobody reads any. They are zeros on the wire and on a disk, and take as much room and time as others.
+/// An opaque message body of this many bytes. It is serialized as zeros, so it uses as much bandwidth and disk space as
+/// real data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Body(pub u32);
+pub struct MessageBody(pub u32);
 
-impl Serialize for Body {
+impl Serialize for MessageBody {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_bytes(&alloc::vec![0; self.0 as usize])
     }
 }
 
-impl<'de> Deserialize<'de> for Body {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Body, D::Error> {
+impl<'de> Deserialize<'de> for MessageBody {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<MessageBody, D::Error> {
         struct Bytes;
 
         impl Visitor<'_> for Bytes {
-            type Value = Body;
+            type Value = MessageBody;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("bytes")
             }
 
-            fn visit_bytes<E: Error>(self, bytes: &[u8]) -> Result<Body, E> {
+            fn visit_bytes<E: Error>(self, bytes: &[u8]) -> Result<MessageBody, E> {
                 let size = u32::try_from(bytes.len());
-                size.map(Body).map_err(|_| E::custom("a body is too large"))
+                size.map(MessageBody)
+                    .map_err(|_| E::custom("message body is too large"))
             }
         }
 

@@ -1,4 +1,4 @@
-//! Producers, a broker and consumers in one cluster.
+//! The combined port of a cluster of producers, a broker and consumers.
 
 use alloc::boxed::Box;
 use core::marker::PhantomData;
@@ -6,32 +6,35 @@ use core::marker::PhantomData;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::{Adapted, Property};
 
-/// The port of a process that tells what the processes at the port `P` tell, and is asked for nothing.
+/// A port with the same indications as `P`, but no requests.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Telling<P>(PhantomData<fn() -> P>);
+pub struct IndicationOnly<P>(PhantomData<fn() -> P>);
 
-impl<P: Port> Port for Telling<P> {
+impl<P: Port> Port for IndicationOnly<P> {
     type Request = Never;
     type Indication = P::Indication;
 }
 
-/// The port of a cluster of producers, which are asked through the port `P`, a broker and consumers.
-pub type Cluster<P> = EitherPort<P, EitherPort<Telling<P>, Telling<P>>>;
+/// The combined port of producers, a broker and consumers. Only producers accept the requests of `P`.
+pub type MessagingCluster<P> = EitherPort<P, EitherPort<IndicationOnly<P>, IndicationOnly<P>>>;
 
-/// A property of the port `P`, asked of the whole cluster.
+/// Adapts a property of the port `P` so that it observes producers, the broker and consumers.
 #[must_use]
-pub fn of_cluster<P: Port>(property: Box<dyn Property<P>>) -> Box<dyn Property<Cluster<P>>> {
+pub fn adapt_to_cluster<P: Port>(
+    property: Box<dyn Property<P>>,
+) -> Box<dyn Property<MessagingCluster<P>>> {
     Box::new(Adapted::new(property, request::<P>, indication::<P>))
 }
 
-const fn request<P: Port>(request: &Req<Cluster<P>>) -> Option<&Req<P>> {
+const fn request<P: Port>(request: &Req<MessagingCluster<P>>) -> Option<&Req<P>> {
     match request {
         Either::Left(request) => Some(request),
         Either::Right(Either::Left(never) | Either::Right(never)) => match *never {},
     }
 }
 
-const fn indication<P: Port>(indication: &Ind<Cluster<P>>) -> Option<&Ind<P>> {
-    let (Either::Left(said) | Either::Right(Either::Left(said) | Either::Right(said))) = indication;
-    Some(said)
+const fn indication<P: Port>(indication: &Ind<MessagingCluster<P>>) -> Option<&Ind<P>> {
+    let (Either::Left(event) | Either::Right(Either::Left(event) | Either::Right(event))) =
+        indication;
+    Some(event)
 }

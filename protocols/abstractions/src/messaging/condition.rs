@@ -1,7 +1,7 @@
-//! What a binding asks of the headers of a message.
+//! Conditions on message headers, for bindings and subscription filters.
 //!
-//! Source: the headers exchange of AMQP 0-9-1, section 3.1.3.4; the comparisons are those of subscription filter policies of Amazon SNS and of
-//! message selectors of Jakarta Messaging.
+//! Exact matching follows the headers exchange of AMQP 0-9-1, §3.1.3.4. Numeric comparisons follow Amazon SNS
+//! subscription filter policies and Jakarta Messaging message selectors.
 
 use core::cmp::Ordering;
 
@@ -9,25 +9,26 @@ use sim_core::kernel::text::Text;
 
 use crate::messaging::split_header;
 
-/// A condition on the headers: `format=pdf` or `urgent`, a header as it is written; or `total>=100`, a comparison with a number. The signs
-/// are `<`, `<=`, `>`, `>=` and `!=`.
+/// A condition on the headers of a message. It is either an exact match, such as `format=pdf` or `urgent`, or a numeric
+/// comparison, such as `total>=100`. The operators are `<`, `<=`, `>`, `>=` and `!=`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Condition {
-    /// The message has this very header.
-    Has(Text),
-    /// It has a header `name=number`, which compares so.
-    Compares {
+pub enum HeaderCondition {
+    /// The message has exactly this header.
+    Exact(Text),
+    /// The message has a header `name=value` whose numeric value satisfies the comparison.
+    Comparison {
         /// The name of the header.
         name: Text,
-        /// How its number may be to that of the condition.
-        allows: &'static [Ordering],
-        /// The number of the condition, in billionths.
-        number: i128,
+        /// The orderings of the header value relative to `operand` that satisfy the condition.
+        orderings: &'static [Ordering],
+        /// The right-hand side of the comparison, in billionths.
+        operand: i128,
     },
 }
 
-/// The signs, the longer ones first, and what each allows.
-const SIGNS: [(&str, &[Ordering]); 5] = [
+/// The comparison operators and the orderings that satisfy them. Longer operators come first, so that `<=` is not
+/// parsed as `<`.
+const OPERATORS: [(&str, &[Ordering]); 5] = [
     ("<=", &[Ordering::Less, Ordering::Equal]),
     (">=", &[Ordering::Greater, Ordering::Equal]),
     ("!=", &[Ordering::Less, Ordering::Greater]),
@@ -35,54 +36,54 @@ const SIGNS: [(&str, &[Ordering]); 5] = [
     (">", &[Ordering::Greater]),
 ];
 
-impl Condition {
-    /// The condition that this text says; `None` if it compares something with what is no number.
+impl HeaderCondition {
+    /// Parses a condition. Returns `None` if the right-hand side of a comparison is not a number.
     #[must_use]
-    pub fn parse(text: &str) -> Option<Condition> {
-        let part = |(sign, allows)| Some((text.split_once(sign)?, allows));
-        let Some(((name, number), allows)) = SIGNS.into_iter().find_map(part) else {
-            return Some(Condition::Has(Text::from(text)));
+    pub fn parse(text: &str) -> Option<HeaderCondition> {
+        let part = |(sign, orderings)| Some((text.split_once(sign)?, orderings));
+        let Some(((name, number), orderings)) = OPERATORS.into_iter().find_map(part) else {
+            return Some(HeaderCondition::Exact(Text::from(text)));
         };
-        Some(Condition::Compares {
+        Some(HeaderCondition::Comparison {
             name: Text::from(name.trim()),
-            allows,
-            number: billionths(number)?,
+            orderings,
+            operand: parse_billionths(number)?,
         })
     }
 
-    /// Is it true of a message with these headers?
+    /// Returns whether `headers` satisfy the condition.
     #[must_use]
-    pub fn holds(&self, headers: &[Text]) -> bool {
+    pub fn matches(&self, headers: &[Text]) -> bool {
         match self {
-            Condition::Has(header) => headers.contains(header),
-            Condition::Compares {
+            HeaderCondition::Exact(header) => headers.contains(header),
+            HeaderCondition::Comparison {
                 name,
-                allows,
-                number,
+                orderings,
+                operand,
             } => headers.iter().any(|header| {
-                let (known, value) = split_header(header);
-                known == name.as_str()
+                let (header_name, value) = split_header(header);
+                header_name == name.as_str()
                     && value
-                        .and_then(billionths)
-                        .is_some_and(|value| allows.contains(&value.cmp(number)))
+                        .and_then(parse_billionths)
+                        .is_some_and(|value| orderings.contains(&value.cmp(operand)))
             }),
         }
     }
 }
 
-/// A decimal number, `120` or `-9.99`, with nine digits behind the point at most.
-fn billionths(text: &str) -> Option<i128> {
+/// Parses a decimal number with at most nine fractional digits, such as `120` or `-9.99`, and returns it in billionths.
+fn parse_billionths(text: &str) -> Option<i128> {
     const DIGITS: usize = 9;
     let text = text.trim();
     let (sign, digits) = text.strip_prefix('-').map_or((1, text), |rest| (-1, rest));
-    let (whole, part) = digits.split_once('.').unwrap_or((digits, "0"));
+    let (integer_part, part) = digits.split_once('.').unwrap_or((digits, "0"));
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|it| it.is_ascii_digit());
-    if !is_number(whole) || !is_number(part) || part.len() > DIGITS {
+    if !is_number(integer_part) || !is_number(part) || part.len() > DIGITS {
         return None;
     }
-    let whole = i128::from(whole.parse::<u64>().ok()?);
+    let integer_part = i128::from(integer_part.parse::<u64>().ok()?);
     let part = alloc::format!("{part:0<DIGITS$}").parse::<u32>().ok()?;
-    Some(sign * (whole * 1_000_000_000 + i128::from(part)))
+    Some(sign * (integer_part * 1_000_000_000 + i128::from(part)))
 }
 
 #[cfg(test)]
@@ -92,10 +93,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_condition_is_a_header_or_a_comparison() {
+    fn supports_exact_matches_and_numeric_comparisons() {
         let headers = ["total=120", "urgent", "country=fr", "weight = 9.99"].map(Text::from);
-        let holds = |text| Condition::parse(text).map(|condition| condition.holds(&headers));
-        let true_of_it = [
+        let matches =
+            |text| HeaderCondition::parse(text).map(|condition| condition.matches(&headers));
+        let satisfied = [
             "urgent",
             "country=fr",
             "total>=120",
@@ -105,9 +107,9 @@ mod tests {
             "weight<10",
             "weight>=9.99",
         ];
-        let wrong: Vec<_> = true_of_it
+        let wrong: Vec<_> = satisfied
             .into_iter()
-            .filter(|text| holds(text) != Some(true))
+            .filter(|text| matches(text) != Some(true))
             .collect();
         assert_eq!(wrong, [""; 0]);
         for text in [
@@ -118,8 +120,8 @@ mod tests {
             "weight>9.995",
             "height>0",
         ] {
-            assert_eq!(holds(text), Some(false), "{text}");
+            assert_eq!(matches(text), Some(false), "{text}");
         }
-        assert_eq!(holds("total>many"), None);
+        assert_eq!(matches("total>many"), None);
     }
 }

@@ -1,41 +1,44 @@
-//! Names for messages.
+//! Message and producer IDs.
 
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::id::NodeId;
 
-/// The name of a message, the same however often it is sent.
+/// The unique ID of a message. It stays the same across retries and redeliveries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct MessageId {
-    /// Who made it, in which life.
-    pub producer: Producing,
-    /// Its place among the messages of that life, from 0.
-    pub number: u32,
+    /// The producer incarnation that created the message.
+    pub producer: ProducerId,
+    /// The message's sequence number within that incarnation, starting at 0.
+    pub seq: u32,
 }
 
-/// One life of a producer: it counts its messages anew in each.
+/// One incarnation of a producer. Sequence numbers restart at 0 in each incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "(NodeId, u64)", into = "(NodeId, u64)")]
-pub struct Producing {
-    /// The process.
+pub struct ProducerId {
+    /// The producer's node.
     pub node: NodeId,
-    /// How often it had been started before.
+    /// The number of times that the producer has restarted.
     pub incarnation: u32,
-    /// The queue in which this copy of a message is, counted from 1: an exchange may put one into several. 0 if there is but one queue,
-    /// and as long as no broker has the message. Behind [`QUEUES_MAX`] are the groups of consumers that each read a log.
+    /// The queue that holds this copy of the message, starting at 1. An exchange can route a message to several queues.
+    ///
+    /// The value is 0 if there is only one queue, or if the message has not reached a broker yet. Values above
+    /// [`MAX_QUEUES`] identify the consumer groups of a log.
     pub queue: u8,
 }
 
-/// No broker has more queues.
-pub const QUEUES_MAX: u8 = 200;
+/// The maximum number of queues per broker.
+pub const MAX_QUEUES: u8 = 200;
 
-/// The lowest byte of the word is the queue, and all above it the life: most names take no more room for both than for one of them. Over
-/// real sockets a life can have any number.
-impl From<(NodeId, u64)> for Producing {
-    fn from((node, word): (NodeId, u64)) -> Self {
-        let [queue, a, b, c, d, ..] = word.to_le_bytes();
-        Producing {
+/// Decodes the wire format, which packs the queue into the lowest byte of one integer and the incarnation into the
+/// bytes above. For most IDs, this takes no more space than one of the two fields. On real sockets, the incarnation can
+/// be any `u32`.
+impl From<(NodeId, u64)> for ProducerId {
+    fn from((node, packed): (NodeId, u64)) -> Self {
+        let [queue, a, b, c, d, ..] = packed.to_le_bytes();
+        ProducerId {
             node,
             incarnation: u32::from_le_bytes([a, b, c, d]),
             queue,
@@ -43,62 +46,64 @@ impl From<(NodeId, u64)> for Producing {
     }
 }
 
-impl From<Producing> for (NodeId, u64) {
-    fn from(producing: Producing) -> Self {
-        let life = u64::from(producing.incarnation) << 8;
-        (producing.node, life | u64::from(producing.queue))
+impl From<ProducerId> for (NodeId, u64) {
+    fn from(producer: ProducerId) -> Self {
+        let incarnation_bits = u64::from(producer.incarnation) << 8;
+        (producer.node, incarnation_bits | u64::from(producer.queue))
     }
 }
 
 impl MessageId {
-    /// The message of this number in the first life of a process.
+    /// Returns the ID of the message with this sequence number in the first incarnation of `node`.
     #[must_use]
-    pub const fn first_life(node: NodeId, number: u32) -> Self {
-        let producer = Producing {
+    pub const fn in_first_incarnation(node: NodeId, seq: u32) -> Self {
+        let producer = ProducerId {
             node,
             incarnation: 0,
             queue: 0,
         };
-        MessageId { producer, number }
+        MessageId { producer, seq }
     }
 
-    /// The copy of this message in a queue.
+    /// Returns the ID of this message's copy in `queue`.
     #[must_use]
     pub const fn in_queue(mut self, queue: u8) -> Self {
         self.producer.queue = queue;
         self
     }
 
-    /// The record as one of several groups reads it, counted from 1; 0 if there is but one group.
+    /// Returns the ID of this record as read by one consumer group. Groups are numbered from 1. Pass 0 if there is only
+    /// one group.
     #[must_use]
     pub const fn for_group(self, group: u8) -> Self {
         self.in_queue(match group {
             0 => 0,
-            group => group.saturating_add(QUEUES_MAX),
+            group => group.saturating_add(MAX_QUEUES),
         })
     }
 }
 
-impl Producing {
-    /// The group that this copy of a record is for, counted from 1; 0 if there is but one.
+impl ProducerId {
+    /// Returns the consumer group that this copy of a record belongs to, starting at 1, or 0 if there is only one
+    /// group.
     #[must_use]
     pub const fn group(self) -> u8 {
-        self.queue.saturating_sub(QUEUES_MAX)
+        self.queue.saturating_sub(MAX_QUEUES)
     }
 }
 
 impl fmt::Display for MessageId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Producing {
+        let ProducerId {
             node,
             incarnation,
             queue,
         } = self.producer;
-        write!(f, "#{}.{}", node.0, self.number)?;
+        write!(f, "#{}.{}", node.0, self.seq)?;
         if incarnation > 0 {
             write!(f, "@{incarnation}")?;
         }
-        match queue.checked_sub(QUEUES_MAX) {
+        match queue.checked_sub(MAX_QUEUES) {
             _ if queue == 0 => Ok(()),
             None | Some(0) => write!(f, " in queue {queue}"),
             Some(group) => write!(f, " for group {group}"),
@@ -112,15 +117,15 @@ mod tests {
     use sim_core::kernel::wire;
 
     #[test]
-    fn a_name_is_the_same_on_the_other_side() {
+    fn message_id_round_trips() {
         for (incarnation, queue) in [(0, 0), (1, 0), (0, 255), (123_079_228, 7), (u32::MAX, 255)] {
             let id = MessageId {
-                producer: Producing {
+                producer: ProducerId {
                     node: NodeId(3),
                     incarnation,
                     queue,
                 },
-                number: 9,
+                seq: 9,
             };
             assert_eq!(wire::decode(&wire::encode(&id)), Some(id));
         }

@@ -1,4 +1,4 @@
-//! Message-oriented middleware: what is published, and what becomes of it at a broker and at consumers.
+//! Message-oriented middleware: the lifecycle of a message from producer to broker to consumer.
 
 mod body;
 mod cluster;
@@ -9,10 +9,12 @@ mod position;
 mod properties;
 pub mod property;
 
-pub use body::Body;
-pub use cluster::{Cluster, Telling, of_cluster};
-pub use condition::Condition;
-pub use id::{MessageId, Producing, QUEUES_MAX};
-pub use port::{Demand, Durability, End, Messaging, Progress, Publish, Replay};
-pub use position::Position;
-pub use properties::{Properties, split_header};
+pub use body::MessageBody;
+pub use cluster::{IndicationOnly, MessagingCluster, adapt_to_cluster};
+pub use condition::HeaderCondition;
+pub use id::{MAX_QUEUES, MessageId, ProducerId};
+pub use port::{
+    Durability, MessageEvent, Messaging, MessagingRequest, Publish, RemovalReason, Replay,
+};
+pub use position::PartitionOffset;
+pub use properties::{MessageProperties, split_header};

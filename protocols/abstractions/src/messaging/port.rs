@@ -1,4 +1,4 @@
-//! The port of message-oriented middleware.
+//! The messaging port, shared by message queues and partitioned logs.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -8,41 +8,41 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 
-use super::body::Body;
-use super::id::{MessageId, QUEUES_MAX};
-use super::position::Position;
-use super::properties::Properties;
+use super::body::MessageBody;
+use super::id::{MAX_QUEUES, MessageId};
+use super::position::PartitionOffset;
+use super::properties::MessageProperties;
 
-/// Request of a producer.
+/// A request to a producer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Demand {
-    /// See to it that somebody processes this message.
+pub enum MessagingRequest {
+    /// Publishes a message for a consumer to process.
     Publish(Publish),
-    /// Change the state of this producer, and see to it that somebody processes the message that tells of it.
+    /// Changes the producer's local state and publishes a message that announces the change.
     Change(Publish),
-    /// Deliver once more what the broker keeps.
+    /// Asks the broker to redeliver stored messages.
     Replay(Replay),
 }
 
-/// What is to be delivered once more.
+/// A selection of stored messages to redeliver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Replay {
-    /// All from this place on: the dead letters of a queue, or the records of each partition of a log.
+    /// The offset at which the replay starts, in the dead letters of a queue or in each partition of a log.
     pub from: u64,
-    /// To which of the groups that read a log, counted from 1; 0: to all.
+    /// The consumer group that receives the replay, starting at 1. The value 0 means all groups.
     pub group: u8,
 }
 
 impl Replay {
-    /// To all who read, from this place on.
+    /// Creates a replay for all consumer groups, starting at offset `from`.
     #[must_use]
-    pub const fn to_all(from: u64) -> Self {
+    pub const fn for_all_groups(from: u64) -> Self {
         Replay { from, group: 0 }
     }
 
-    /// Does it concern this group? One that is alone has the number 0.
+    /// Returns whether the replay applies to `group`. If there is only one group, its number is 0.
     #[must_use]
-    pub const fn is_for(self, group: u8) -> bool {
+    pub const fn applies_to(self, group: u8) -> bool {
         self.group == 0 || self.group == group
     }
 }
@@ -57,48 +57,48 @@ impl fmt::Display for Replay {
     }
 }
 
-impl fmt::Display for Demand {
+impl fmt::Display for MessagingRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Demand::Publish(publish) => write!(f, "Publish{publish}"),
-            Demand::Change(publish) => write!(f, "Change{publish}"),
-            Demand::Replay(replay) => write!(f, "Replay {replay}"),
+            MessagingRequest::Publish(publish) => write!(f, "Publish{publish}"),
+            MessagingRequest::Change(publish) => write!(f, "Change{publish}"),
+            MessagingRequest::Replay(replay) => write!(f, "Replay {replay}"),
         }
     }
 }
 
-/// A message.
+/// A message to publish.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Publish {
-    /// What it is about: messages with one key may have to stay in order.
+    /// The message key. Some brokers preserve the order of messages with the same key.
     pub key: Text,
-    /// Those with a greater priority are delivered first.
+    /// The priority. Messages with a higher priority are delivered first.
     pub priority: u8,
-    /// No consumer can process it.
+    /// Whether this is a poison message, which no consumer can process.
     pub poison: bool,
-    /// What else there is to say, if anything.
-    pub properties: Option<Arc<Properties>>,
+    /// The optional properties, or `None` for the defaults.
+    pub properties: Option<Arc<MessageProperties>>,
 }
 
 impl Publish {
-    /// How large it is, besides what it says.
+    /// Returns the message body, which is empty by default.
     #[must_use]
-    pub fn body(&self) -> Body {
+    pub fn body(&self) -> MessageBody {
         self.properties
             .as_ref()
-            .map_or(Body(0), |properties| properties.body)
+            .map_or(MessageBody(0), |properties| properties.body)
     }
 
-    /// The queue for the reply, if there is to be one.
+    /// Returns the reply queue if the message is a request.
     #[must_use]
     pub fn reply_to(&self) -> Option<&Text> {
         let reply_to = &self.properties.as_ref()?.reply_to;
         (!reply_to.as_str().is_empty()).then_some(reply_to)
     }
 
-    /// A message about this, of which there is nothing else to say.
+    /// Creates a message with this key and default values for all other fields.
     #[must_use]
-    pub fn about(key: &str) -> Self {
+    pub fn with_key(key: &str) -> Self {
         Publish {
             key: Text::from(key),
             priority: 0,
@@ -108,7 +108,7 @@ impl Publish {
     }
 }
 
-/// What there is to say of it, each with a space before it.
+/// Formats the fields that are set, each preceded by a space.
 impl fmt::Display for Publish {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if !self.key.as_str().is_empty() {
@@ -127,106 +127,117 @@ impl fmt::Display for Publish {
     }
 }
 
-/// What becomes of a message, as producers, broker and consumers tell.
+/// An event in the lifecycle of a message, indicated by a producer, the broker or a consumer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Progress {
-    /// A producer has given a message its name, and sends it.
+pub enum MessageEvent {
+    /// A producer assigned an ID to a message and is sending it.
     Published(MessageId),
-    /// A producer has heard that the broker answers for it.
+    /// A producer received the broker's confirmation. The broker is now responsible for the message.
     Accepted(MessageId),
-    /// A producer has heard that the broker does not take it.
+    /// A producer received the broker's rejection of the message.
     Refused(MessageId),
-    /// It was processed: this is its effect. A consumer with an inbox, or a log with results, repeats its last one when it recovers.
+    /// The message was processed. This event represents its side effect. A consumer with an inbox, or a log that stores
+    /// results, repeats its last such event after a restart.
     Processed {
-        /// Which.
+        /// The message ID.
         id: MessageId,
-        /// What it was about.
+        /// The message key.
         key: Text,
-        /// The number of the attempt, from 1.
+        /// The attempt number, starting at 1.
         attempt: u32,
-        /// Where it stood in its queue: those in front have smaller numbers.
-        place: u64,
+        /// The message's position in its queue. Messages closer to the head have lower positions.
+        queue_position: u64,
     },
-    /// The broker does not keep it any longer: a queue though nobody has processed it, a log whether or not.
+    /// The broker removed the message. For a queue, this means that no consumer processed it. A log removes both
+    /// processed and unprocessed records.
     Ended {
-        /// Which.
+        /// The message ID.
         id: MessageId,
-        /// Why.
-        why: End,
-        /// How many attempts had failed.
+        /// The reason for the removal.
+        reason: RemovalReason,
+        /// The number of failed attempts.
         failures: u32,
     },
-    /// The broker delivers this once more.
+    /// The broker started this replay.
     Replayed(Replay),
-    /// A producer is about to change its state, and this message will tell of it.
+    /// A producer is about to change its state. The message with this ID will announce the change.
     Announced(MessageId),
-    /// A producer has changed its state, of which this message tells. When it recovers it says once more what it did last.
+    /// A producer committed the state change that this message announces. After a restart, the producer repeats its
+    /// last such event.
     Committed(MessageId),
-    /// The broker has put it into these queues, each a copy with a [name](MessageId::in_queue) of its own. A copy of this name is where it
-    /// was no longer. If the name is that of no copy, these are all queues that the message is in: so does a broker say after a crash
-    /// what it knows. A log says so of the groups that are to read a record, if there are several.
+    /// The broker routed the message to these queues. Each queue holds a copy with a [separate
+    /// ID](MessageId::in_queue).
+    ///
+    /// * If `id` identifies a copy, that copy has left its previous queue.
+    /// * Otherwise, `queues` lists all queues that hold the message. A broker also uses this form to report its state
+    ///   after a restart.
+    ///
+    /// A log with several consumer groups uses this event to list the groups that must read a record.
     Routed {
-        /// Which.
+        /// The ID of the message or of one of its copies.
         id: MessageId,
-        /// The numbers of the queues.
+        /// The numbers of the destination queues.
         queues: Vec<u8>,
     },
-    /// A producer waits for the reply to this message.
+    /// A producer is waiting for the reply to this message.
     Requested(MessageId),
-    /// A producer has the reply to this message, and knows which it is. When it crashes it may say so again.
+    /// A producer received a reply and correlated it with this message. The event can be repeated after a crash.
     Replied(MessageId),
-    /// Whoever says this has counted so many records of a key until now.
+    /// The current count of records with a key, according to the node that indicates the event.
     Counted {
-        /// The key.
+        /// The record key.
         key: Text,
-        /// How many.
+        /// The number of records counted so far.
         count: u64,
-        /// For which group; 0 if there is but one.
+        /// The consumer group, or 0 if there is only one group.
         group: u8,
     },
-    /// A record of a log was processed: this is its effect.
+    /// A log record was processed. This event represents its side effect.
     Read {
-        /// Which.
+        /// The message ID.
         id: MessageId,
-        /// What it was about.
+        /// The record key.
         key: Text,
-        /// Where it stands.
-        at: Position,
+        /// The partition and offset of the record.
+        position: PartitionOffset,
     },
-    /// From now on this broker answers for the results in a log. What it says in this instant others may have said before, or itself before a
-    /// crash; its counts take the place of theirs. The number is greater than that of whoever did before.
+    /// This broker is now responsible for the results stored in a log. The value is an epoch, which is higher than that
+    /// of every predecessor.
+    ///
+    /// Other events that the broker indicates at the same instant can repeat events from a predecessor or from its own
+    /// earlier incarnation. Its counts replace the earlier counts.
     TookOver(u32),
-    /// A consumer that may not know everything has a message, and knows what that says.
+    /// A consumer with restricted access received a message and can read its fields.
     Learned {
-        /// Which.
+        /// The message ID.
         id: MessageId,
-        /// The first of its fields that this consumer has no right to know.
+        /// The first field in the message that this consumer is not authorized to read, if any.
         forbidden: Option<Text>,
     },
 }
 
-/// Why a message leaves a queue unprocessed.
+/// The reason why a broker removed a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum End {
-    /// Its time to live was over.
+pub enum RemovalReason {
+    /// The message's time to live (TTL) expired.
     Expired,
-    /// The queue was full, and it was the oldest.
+    /// The queue overflowed, and this was its oldest message.
     Dropped,
-    /// As many attempts as may be have failed: it lies in the dead-letter queue.
+    /// The message reached the maximum number of attempts and moved to the dead-letter queue.
     DeadLettered,
-    /// Its time in the log was over, whether anybody has read it or not.
+    /// The log's retention period expired, regardless of whether the record had been read.
     Deleted,
-    /// It has been read, and a later record of the log with the same key has taken its place.
+    /// The record had been read, and log compaction replaced it with a later record with the same key.
     Replaced,
 }
 
-impl fmt::Display for Progress {
+impl fmt::Display for MessageEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Progress::Published(id) => write!(f, "{id} published"),
-            Progress::Accepted(id) => write!(f, "{id} accepted"),
-            Progress::Refused(id) => write!(f, "{id} refused"),
-            Progress::Processed {
+            MessageEvent::Published(id) => write!(f, "{id} published"),
+            MessageEvent::Accepted(id) => write!(f, "{id} accepted"),
+            MessageEvent::Refused(id) => write!(f, "{id} refused"),
+            MessageEvent::Processed {
                 id, key, attempt, ..
             } => {
                 write!(f, "{id}")?;
@@ -239,45 +250,51 @@ impl fmt::Display for Progress {
                 }
                 Ok(())
             }
-            Progress::Ended { id, why, failures } => match why {
-                End::Expired => write!(f, "{id} expired"),
-                End::Dropped => write!(f, "{id} dropped"),
-                End::Deleted => write!(f, "{id} deleted"),
-                End::Replaced => write!(f, "{id} replaced by a later one"),
-                End::DeadLettered => write!(f, "{id} is a dead letter, {failures} failures"),
+            MessageEvent::Ended {
+                id,
+                reason,
+                failures,
+            } => match reason {
+                RemovalReason::Expired => write!(f, "{id} expired"),
+                RemovalReason::Dropped => write!(f, "{id} dropped"),
+                RemovalReason::Deleted => write!(f, "{id} deleted"),
+                RemovalReason::Replaced => write!(f, "{id} replaced by a later one"),
+                RemovalReason::DeadLettered => {
+                    write!(f, "{id} is a dead letter, {failures} failures")
+                }
             },
-            Progress::Replayed(replay) => write!(f, "replayed {replay}"),
-            Progress::Announced(id) => write!(f, "{id} tells of a change"),
-            Progress::Committed(id) => write!(f, "change {id} committed"),
-            Progress::Requested(id) => write!(f, "{id} is a request"),
-            Progress::Replied(id) => write!(f, "{id} has its reply"),
-            Progress::Counted { key, count, group } => {
+            MessageEvent::Replayed(replay) => write!(f, "replayed {replay}"),
+            MessageEvent::Announced(id) => write!(f, "{id} tells of a change"),
+            MessageEvent::Committed(id) => write!(f, "change {id} committed"),
+            MessageEvent::Requested(id) => write!(f, "{id} is a request"),
+            MessageEvent::Replied(id) => write!(f, "{id} has its reply"),
+            MessageEvent::Counted { key, count, group } => {
                 write!(f, "counted {count} of {key}")?;
                 match group {
                     0 => Ok(()),
                     group => write!(f, " for group {group}"),
                 }
             }
-            Progress::Read { id, key, at } => {
+            MessageEvent::Read { id, key, position } => {
                 write!(f, "{id}")?;
                 if !key.as_str().is_empty() {
                     write!(f, " {key}")?;
                 }
-                write!(f, " processed, {at}")
+                write!(f, " processed, {position}")
             }
-            Progress::TookOver(_) => f.write_str("answers for the results from now on"),
-            Progress::Learned { id, forbidden } => match forbidden {
+            MessageEvent::TookOver(_) => f.write_str("answers for the results from now on"),
+            MessageEvent::Learned { id, forbidden } => match forbidden {
                 None => write!(f, "{id} leaks nothing"),
                 Some(field) => write!(f, "{id} leaks {field}"),
             },
-            Progress::Routed { id, queues } => {
+            MessageEvent::Routed { id, queues } => {
                 let s = if queues.len() == 1 { "" } else { "s" };
-                let groups = queues.iter().filter_map(|it| it.checked_sub(QUEUES_MAX));
-                let (what, first) = match groups.min() {
+                let groups = queues.iter().filter_map(|it| it.checked_sub(MAX_QUEUES));
+                let (noun, first) = match groups.min() {
                     None | Some(0) => ("queue", 0),
-                    Some(_) => ("group", QUEUES_MAX),
+                    Some(_) => ("group", MAX_QUEUES),
                 };
-                write!(f, "{id} goes to {what}{s}")?;
+                write!(f, "{id} goes to {noun}{s}")?;
                 for (queue, place) in queues.iter().zip(0..) {
                     let comma = if place == 0 { "" } else { "," };
                     write!(f, "{comma} {}", queue - first)?;
@@ -288,20 +305,33 @@ impl fmt::Display for Progress {
     }
 }
 
-/// The port of a producer; broker and consumers [tell](super::Telling) the same.
+/// The port of a producer. The broker and the consumers use the same indications through
+/// [`IndicationOnly`](super::IndicationOnly).
+///
+/// # Examples
+///
+/// ```
+/// use abstractions::messaging::{MessagingRequest, Messaging, Publish};
+/// use sim_core::kernel::prelude::*;
+///
+/// // Publish a message with the key "orders" and a raised priority.
+/// let message = Publish { priority: 5, ..Publish::with_key("orders") };
+/// let request: Req<Messaging> = MessagingRequest::Publish(message);
+/// assert_eq!(request.to_string(), r#"Publish "orders" priority 5"#);
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Messaging;
 
 impl Port for Messaging {
-    type Request = Demand;
-    type Indication = Progress;
+    type Request = MessagingRequest;
+    type Indication = MessageEvent;
 }
 
-/// What it means that the broker has accepted a message.
+/// The durability of a message that the broker has accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Durability {
-    /// It is on the broker's disk.
+    /// The broker has persisted the message to disk.
     OnDisk,
-    /// The broker has it in memory, and never writes it down.
+    /// The broker keeps the message in memory and never persists it.
     InMemory,
 }

@@ -1,19 +1,19 @@
-//! Places in a partitioned log.
+//! Record positions in a partitioned log.
 
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A place in a log.
+/// The position of a record in a partitioned log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Position {
-    /// The partition.
+pub struct PartitionOffset {
+    /// The index of the partition.
     pub partition: u32,
-    /// How many records are before it there.
+    /// The zero-based offset of the record within the partition.
     pub offset: u64,
 }
 
-impl fmt::Display for Position {
+impl fmt::Display for PartitionOffset {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "p{}:{}", self.partition, self.offset)
     }

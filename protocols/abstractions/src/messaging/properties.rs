@@ -1,6 +1,7 @@
-//! What can be said of a message besides what it is about.
+//! Optional message properties, and the wire format of published messages.
 //!
-//! Source: the properties and the flags of a content header in AMQP 0-9-1, section 4.2.6: what is not said takes no room.
+//! As in the content header of AMQP 0-9-1 (§4.2.6), flags mark the parts that are present, so absent parts take no
+//! space.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -12,53 +13,54 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 
-use super::body::Body;
+use super::body::MessageBody;
 use super::port::Publish;
 
-/// What most messages do without.
+/// The optional properties of a message. Most messages have none.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Properties {
-    /// Which exchange is to find the queues for it; the default exchange has no name.
+pub struct MessageProperties {
+    /// The exchange that routes the message. An empty name selects the default exchange.
     pub exchange: Text,
-    /// Words by which an exchange of the type `Headers` finds them, such as `format=pdf`.
+    /// The headers that a `Headers` exchange uses for routing, such as `format=pdf`.
     pub headers: Vec<Text>,
-    /// It is refused if there is no queue for it.
+    /// Whether the broker rejects the message if it cannot route it to any queue.
     pub mandatory: bool,
-    /// How long it waits in a queue before a consumer may have it.
-    pub delay: Span,
-    /// It is a request, and the reply goes to this queue.
+    /// The delivery delay: the time that the message waits in a queue before consumers can receive it.
+    pub delay: SimDuration,
+    /// The queue for the reply. Empty unless the message is a request.
     pub reply_to: Text,
-    /// What else it has to say.
-    #[serde(skip)] // Whoever writes the message writes it, so that most do without.
-    pub body: Body,
+    /// The opaque payload.
+    #[serde(skip)]
+    // `Publish` serializes the body separately, so that an empty body takes no space.
+    pub body: MessageBody,
 }
 
-impl Properties {
-    /// Is there anything to say besides the body?
-    fn say_more(&self) -> bool {
+impl MessageProperties {
+    /// Returns whether any property other than the body is set.
+    fn has_metadata(&self) -> bool {
         !self.exchange.as_str().is_empty()
             || !self.headers.is_empty()
             || self.mandatory
-            || self.delay > Span::ZERO
+            || self.delay > SimDuration::ZERO
             || !self.reply_to.as_str().is_empty()
     }
 }
 
-impl Default for Properties {
+impl Default for MessageProperties {
     fn default() -> Self {
-        Properties {
+        MessageProperties {
             exchange: Text::from(""),
             headers: Vec::new(),
             mandatory: false,
-            delay: Span::ZERO,
+            delay: SimDuration::ZERO,
             reply_to: Text::from(""),
-            body: Body(0),
+            body: MessageBody(0),
         }
     }
 }
 
-/// What there is to say of it, each with a space before it.
-impl fmt::Display for Properties {
+/// Formats the properties that are set, each preceded by a space.
+impl fmt::Display for MessageProperties {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if !self.exchange.as_str().is_empty() {
             write!(f, " to exchange {}", self.exchange)?;
@@ -66,20 +68,20 @@ impl fmt::Display for Properties {
         for header in &self.headers {
             write!(f, " {header}")?;
         }
-        if self.delay > Span::ZERO {
+        if self.delay > SimDuration::ZERO {
             write!(f, " after {}", self.delay)?;
         }
         if !self.reply_to.as_str().is_empty() {
             write!(f, " reply to {}", self.reply_to)?;
         }
-        if self.body > Body(0) {
+        if self.body > MessageBody(0) {
             write!(f, " of {} bytes", self.body.0)?;
         }
         Ok(())
     }
 }
 
-/// The name of a header, and its value if it has one: `total=120`.
+/// Splits a header such as `total=120` into its name and its optional value.
 pub fn split_header(header: &Text) -> (&str, Option<&str>) {
     match header.as_str().split_once('=') {
         Some((name, value)) => (name.trim(), Some(value.trim())),
@@ -87,24 +89,25 @@ pub fn split_header(header: &Text) -> (&str, Option<&str>) {
     }
 }
 
-const POISON: u8 = 1;
-const PROPERTIES: u8 = 2;
-const BODY: u8 = 4;
+const FLAG_POISON: u8 = 1;
+const FLAG_PROPERTIES: u8 = 2;
+const FLAG_BODY: u8 = 4;
 
 const FIELDS: &[&str] = &["key", "priority", "flags", "properties", "body"];
 
 impl Serialize for Publish {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let properties = self.properties.as_deref();
-        let body = properties.map(|known| known.body);
-        let body = body.filter(|body| *body > Body(0));
-        let properties = properties.filter(|known| known.say_more());
-        let poison = if self.poison { POISON } else { 0 };
-        let more = properties.map_or(0, |_| PROPERTIES) | body.map_or(0, |_| BODY);
+        let body = properties.map(|props| props.body);
+        let body = body.filter(|body| *body > MessageBody(0));
+        let properties = properties.filter(|props| props.has_metadata());
+        let poison = if self.poison { FLAG_POISON } else { 0 };
+        let presence_flags =
+            properties.map_or(0, |_| FLAG_PROPERTIES) | body.map_or(0, |_| FLAG_BODY);
         let mut fields = serializer.serialize_struct("Publish", FIELDS.len())?;
         fields.serialize_field("key", &self.key)?;
         fields.serialize_field("priority", &self.priority)?;
-        fields.serialize_field("flags", &(poison | more))?;
+        fields.serialize_field("flags", &(poison | presence_flags))?;
         if let Some(properties) = properties {
             fields.serialize_field("properties", properties)?;
         }
@@ -117,9 +120,9 @@ impl Serialize for Publish {
 
 impl<'de> Deserialize<'de> for Publish {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Fields;
+        struct PublishVisitor;
 
-        impl<'de> Visitor<'de> for Fields {
+        impl<'de> Visitor<'de> for PublishVisitor {
             type Value = Publish;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -131,30 +134,30 @@ impl<'de> Deserialize<'de> for Publish {
                     fields: &mut A,
                 ) -> Result<T, A::Error> {
                     let field = fields.next_element()?;
-                    field.ok_or_else(|| A::Error::custom("a message ends too early"))
+                    field.ok_or_else(|| A::Error::custom("truncated message"))
                 }
                 let (key, priority) = (next(&mut fields)?, next(&mut fields)?);
                 let flags: u8 = next(&mut fields)?;
-                if flags & !(POISON | PROPERTIES | BODY) != 0 {
-                    return Err(A::Error::custom("a message has unknown flags"));
+                if flags & !(FLAG_POISON | FLAG_PROPERTIES | FLAG_BODY) != 0 {
+                    return Err(A::Error::custom("message has unknown flags"));
                 }
-                let mut properties = match flags & PROPERTIES {
+                let mut properties = match flags & FLAG_PROPERTIES {
                     0 => None,
-                    _ => Some(next::<Properties, _>(&mut fields)?),
+                    _ => Some(next::<MessageProperties, _>(&mut fields)?),
                 };
-                if flags & BODY != 0 {
+                if flags & FLAG_BODY != 0 {
                     properties.get_or_insert_default().body = next(&mut fields)?;
                 }
                 Ok(Publish {
                     key,
                     priority,
-                    poison: flags & POISON != 0,
+                    poison: flags & FLAG_POISON != 0,
                     properties: properties.map(Arc::new),
                 })
             }
         }
 
-        deserializer.deserialize_struct("Publish", FIELDS, Fields)
+        deserializer.deserialize_struct("Publish", FIELDS, PublishVisitor)
     }
 }
 
@@ -165,32 +168,36 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_not_said_takes_no_room() {
-        let plain = Publish::about("ann");
-        assert_eq!(size(&plain), 4 + 1 + 1, "text, priority and flags");
-        let with = Publish {
+    fn absent_properties_take_no_space() {
+        let plain = Publish::with_key("ann");
+        assert_eq!(size(&plain), 4 + 1 + 1, "key, priority and flags");
+        let with_properties = Publish {
             poison: true,
-            properties: Some(Arc::new(Properties {
+            properties: Some(Arc::new(MessageProperties {
                 exchange: Text::from("orders"),
-                ..Properties::default()
+                ..MessageProperties::default()
             })),
             ..plain.clone()
         };
         let large = Publish {
-            properties: Some(Arc::new(Properties {
-                body: Body(1000),
-                ..Properties::default()
+            properties: Some(Arc::new(MessageProperties {
+                body: MessageBody(1000),
+                ..MessageProperties::default()
             })),
             ..plain.clone()
         };
         assert_eq!(
             size(&large),
             size(&plain) + 2 + 1000,
-            "the length, and the bytes"
+            "length prefix and body"
         );
-        for publish in [plain, with, large] {
+        for publish in [plain, with_properties, large] {
             assert_eq!(decode(&encode(&publish)), Some(publish));
         }
-        assert_eq!(decode::<Publish>(&[0, 0, 8]), None, "an unknown flag");
+        assert_eq!(
+            decode::<Publish>(&[0, 0, 8]),
+            None,
+            "unknown flags are rejected"
+        );
     }
 }

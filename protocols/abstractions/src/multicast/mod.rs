@@ -1,12 +1,13 @@
-//! Multicast to the whole group: the broadcasts of CGR ch. 3.
+//! Multicast to all processes: the broadcast abstractions of Cachin, Guerraoui and Rodrigues (CGR), chapter 3.
 //!
-//! All multicasts share one port shape, [`Cast`] and [`Deliver`], so that one workload drives every one of them; the
-//! guarantee is in the type, and a stronger one adds its properties to those of the weaker.
+//! Every multicast uses the [`Broadcast`] request and the [`Deliver`] indication, so one workload can drive all of
+//! them. The guarantee is a type parameter of the port. A stronger guarantee includes the properties of the weaker
+//! ones.
 
 mod port;
 pub mod property;
 
 pub use port::{
-    BestEffort, ByzantineReliable, Cast, CausalOrder, Consistent, Deliver, FifoOrder, Multicast,
-    Probabilistic, Reliable, TotalOrder, Uniform,
+    BestEffort, Broadcast, ByzantineReliable, CausalOrder, Consistent, Deliver, FifoOrder,
+    Multicast, Probabilistic, Reliable, TotalOrder, Uniform,
 };

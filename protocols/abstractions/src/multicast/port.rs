@@ -1,4 +1,4 @@
-//! The port of a multicast, and how much it may promise.
+//! The multicast port and its delivery guarantees.
 
 use core::fmt;
 use core::marker::PhantomData;
@@ -6,22 +6,22 @@ use core::marker::PhantomData;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-/// Request: `<beb, Broadcast | m>`. Everybody gets the payload, the caster too.
+/// A request to broadcast a payload to all processes, including the sender: `<beb, Broadcast | m>`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Cast<P>(pub P);
+pub struct Broadcast<P>(pub P);
 
-impl<P: fmt::Display> fmt::Display for Cast<P> {
+impl<P: fmt::Display> fmt::Display for Broadcast<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Multicast {}", self.0)
     }
 }
 
-/// Indication: `<beb, Deliver | p, m>`.
+/// An indication that delivers a broadcast message: `<beb, Deliver | p, m>`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Deliver<P> {
-    /// The process that cast it.
+    /// The process that broadcast the message.
     pub origin: NodeId,
-    /// What it cast.
+    /// The content of the message.
     pub payload: P,
 }
 
@@ -31,12 +31,24 @@ impl<P: fmt::Display> fmt::Display for Deliver<P> {
     }
 }
 
-/// A multicast of `P` with the guarantee `G`.
+/// The port of a multicast with payload type `P` and guarantee `G`.
+///
+/// # Examples
+///
+/// ```
+/// use abstractions::multicast::{Broadcast, Deliver, Multicast, Reliable};
+/// use sim_core::kernel::prelude::*;
+///
+/// // Node 0 broadcasts 7, and every correct process delivers it.
+/// let request: Req<Multicast<u32, Reliable>> = Broadcast(7);
+/// let indication: Ind<Multicast<u32, Reliable>> = Deliver { origin: NodeId(0), payload: request.0 };
+/// assert_eq!(indication.to_string(), "7 from n0");
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Multicast<P, G>(PhantomData<fn() -> (P, G)>);
 
 impl<P: Payload, G: Guarantee> Port for Multicast<P, G> {
-    type Request = Cast<P>;
+    type Request = Broadcast<P>;
     type Indication = Deliver<P>;
 }
 
@@ -44,27 +56,30 @@ impl<P: Payload, G: Guarantee> Port for Multicast<P, G> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct BestEffort;
 
-/// Reliable broadcast, CGR module 3.2: the correct processes agree on what they deliver.
+/// Reliable broadcast, CGR module 3.2: all correct processes deliver the same set of messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Reliable;
 
-/// Uniform reliable broadcast, CGR module 3.3: what anybody delivers, correct or faulty, all correct processes deliver.
+/// Uniform reliable broadcast, CGR module 3.3: if any process delivers a message, even a faulty one, then all correct
+/// processes deliver it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Uniform;
 
-/// Probabilistic broadcast, CGR module 3.7: every correct process delivers with high probability.
+/// Probabilistic broadcast, CGR module 3.7: every correct process delivers each message with high probability.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Probabilistic;
 
-/// FIFO-order reliable broadcast, CGR module 3.8: reliable, and each caster's messages in the order of its casts.
+/// FIFO-order reliable broadcast, CGR module 3.8: each sender's messages are delivered in the order in which it
+/// broadcast them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct FifoOrder;
 
-/// Causal-order reliable broadcast, CGR module 3.9: reliable, and no message before one that may have caused it.
+/// Causal-order reliable broadcast, CGR module 3.9: a message is delivered only after all messages that causally
+/// precede it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct CausalOrder;
 
-/// Total-order broadcast, CGR module 6.1: reliable, and everybody delivers in one order.
+/// Total-order broadcast, CGR module 6.1: reliable broadcast in which all processes deliver messages in the same order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct TotalOrder;
 
@@ -72,7 +87,8 @@ pub struct TotalOrder;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Consistent;
 
-/// Byzantine reliable broadcast, CGR module 3.12: consistent, and if one correct process delivers, all do.
+/// Byzantine reliable broadcast, CGR module 3.12: consistent broadcast plus totality. If one correct process delivers a
+/// message, all correct processes do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ByzantineReliable;
 

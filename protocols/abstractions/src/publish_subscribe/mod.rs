@@ -1,10 +1,10 @@
-//! Publish and subscribe: who wants to hear of which topics, and what they are told.
+//! Publish/subscribe: clients subscribe to topics and are notified of matching events.
 
 mod port;
 pub mod property;
 mod topic;
 mod watch;
 
-pub use port::{Cluster, Demand, Notice, PubSub, of_cluster};
-pub use topic::{Pattern, Topic, matches};
-pub use watch::{Counts, Watch};
+pub use port::{Indication, PubSub, PubSubCluster, Request, adapt_to_cluster};
+pub use topic::{Topic, TopicFilter, matches};
+pub use watch::{Watch, WatchCounter};

@@ -1,4 +1,4 @@
-//! The port of publish and subscribe.
+//! The publish/subscribe port.
 
 use alloc::boxed::Box;
 use core::fmt;
@@ -7,111 +7,127 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::{Adapted, Property};
 
-use super::topic::{Pattern, Topic};
+use super::topic::{Topic, TopicFilter};
 use super::watch::Watch;
 use crate::messaging::MessageId;
 
-/// Request of a client.
+/// A request to a publish/subscribe client.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Demand {
-    /// Tell all who want to hear of this topic.
+pub enum Request {
+    /// Publishes an event to all subscribers of its topic.
     Publish {
-        /// The topic.
+        /// The topic of the event.
         topic: Topic,
-        /// Who subscribes later is to hear of it too, until there is another one of this topic.
+        /// Whether the broker retains the event for future subscribers, until a newer event on the same topic replaces
+        /// it.
         retain: bool,
     },
-    /// Let me hear of these topics.
-    Subscribe(Pattern),
-    /// Let me hear of them no longer.
-    Unsubscribe(Pattern),
-    /// Let me hear if there are several of them.
+    /// Subscribes to the topics that match the filter.
+    Subscribe(TopicFilter),
+    /// Cancels the subscription with this filter.
+    Unsubscribe(TopicFilter),
+    /// Requests a notification when enough matching events occur within a time window.
     Watch(Watch),
 }
 
-impl fmt::Display for Demand {
+impl fmt::Display for Request {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Demand::Publish { topic, .. } => write!(f, "Publish {topic}"),
-            Demand::Subscribe(pattern) => write!(f, "Subscribe {pattern}"),
-            Demand::Unsubscribe(pattern) => write!(f, "Unsubscribe {pattern}"),
-            Demand::Watch(watch) => write!(f, "Watch {watch}"),
+            Request::Publish { topic, .. } => write!(f, "Publish {topic}"),
+            Request::Subscribe(filter) => write!(f, "Subscribe {filter}"),
+            Request::Unsubscribe(filter) => write!(f, "Unsubscribe {filter}"),
+            Request::Watch(watch) => write!(f, "Watch {watch}"),
         }
     }
 }
 
-/// Indication of a client.
+/// An indication from a publish/subscribe client.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Notice {
-    /// It publishes an event.
+pub enum Indication {
+    /// The client published an event.
     Published {
-        /// Its name.
+        /// The ID of the event.
         id: MessageId,
-        /// What it is about.
+        /// The topic of the event.
         topic: Topic,
     },
-    /// The broker answers for this event.
+    /// The broker accepted the event and is responsible for delivering it.
     Accepted(MessageId),
-    /// From now on it hears of these topics.
-    Subscribed(Pattern),
-    /// From now on it does not.
-    Unsubscribed(Pattern),
-    /// It hears of an event.
+    /// The subscription is now active.
+    Subscribed(TopicFilter),
+    /// The subscription is no longer active.
+    Unsubscribed(TopicFilter),
+    /// The client received an event.
     Notified {
-        /// Its name.
+        /// The ID of the event.
         id: MessageId,
-        /// What it is about.
+        /// The topic of the event.
         topic: Topic,
     },
-    /// From now on it hears if there are several events.
+    /// The watch is now active.
     Watching(Watch),
-    /// A subscriber has not heard of an event of this client so far.
+    /// A subscriber has not yet received an event that this client published.
     Missed {
-        /// The name of the event.
+        /// The ID of the event.
         id: MessageId,
-        /// The subscriber.
+        /// The subscriber that missed the event.
         node: NodeId,
     },
-    /// The broker does not take this event: too much waits for one who is to hear of it.
+    /// The broker rejected the event because a subscriber's backlog is full.
     Refused(MessageId),
 }
 
-impl fmt::Display for Notice {
+impl fmt::Display for Indication {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Notice::Published { id, topic } => write!(f, "{id} {topic} published"),
-            Notice::Accepted(id) => write!(f, "{id} accepted"),
-            Notice::Subscribed(pattern) => write!(f, "subscribed to {pattern}"),
-            Notice::Unsubscribed(pattern) => write!(f, "not subscribed to {pattern}"),
-            Notice::Notified { id, topic } => write!(f, "{id} {topic}"),
-            Notice::Watching(watch) => write!(f, "watching {watch}"),
-            Notice::Refused(id) => write!(f, "{id} refused"),
-            Notice::Missed { id, node } => write!(f, "node {} has not heard of {id}", node.0),
+            Indication::Published { id, topic } => write!(f, "{id} {topic} published"),
+            Indication::Accepted(id) => write!(f, "{id} accepted"),
+            Indication::Subscribed(filter) => write!(f, "subscribed to {filter}"),
+            Indication::Unsubscribed(filter) => write!(f, "not subscribed to {filter}"),
+            Indication::Notified { id, topic } => write!(f, "{id} {topic}"),
+            Indication::Watching(watch) => write!(f, "watching {watch}"),
+            Indication::Refused(id) => write!(f, "{id} refused"),
+            Indication::Missed { id, node } => write!(f, "node {} has not heard of {id}", node.0),
         }
     }
 }
 
-/// The port of a client.
+/// The port of a publish/subscribe client.
+///
+/// # Examples
+///
+/// ```
+/// use abstractions::publish_subscribe::{Request, TopicFilter, PubSub, Topic};
+/// use sim_core::kernel::prelude::*;
+///
+/// let filter = TopicFilter(Topic::from("house/+/heat"));
+/// let topic = Topic::from("house/kitchen/heat");
+/// assert!(filter.matches(&topic));
+///
+/// // The subscriber is notified of the event because the filter matches its topic.
+/// let subscribe: Req<PubSub> = Request::Subscribe(filter);
+/// let publish: Req<PubSub> = Request::Publish { topic, retain: false };
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct PubSub;
 
 impl Port for PubSub {
-    type Request = Demand;
-    type Indication = Notice;
+    type Request = Request;
+    type Indication = Indication;
 }
 
-/// The port of clients and a broker, which has nothing to say.
-pub type Cluster = EitherPort<PubSub, Silent>;
+/// The combined port of the clients and the broker. The broker has no requests or indications.
+pub type PubSubCluster = EitherPort<PubSub, Silent>;
 
-/// A property of clients, asked of the whole cluster.
+/// Adapts a client property to a cluster that also contains a broker.
 #[must_use]
-pub fn of_cluster(property: Box<dyn Property<PubSub>>) -> Box<dyn Property<Cluster>> {
+pub fn adapt_to_cluster(property: Box<dyn Property<PubSub>>) -> Box<dyn Property<PubSubCluster>> {
     Box::new(Adapted::new(property, client_side, client_side))
 }
 
-const fn client_side<T>(passed: &Either<T, Never>) -> Option<&T> {
-    match passed {
-        Either::Left(passed) => Some(passed),
+const fn client_side<T>(value: &Either<T, Never>) -> Option<&T> {
+    match value {
+        Either::Left(value) => Some(value),
         Either::Right(never) => match *never {},
     }
 }

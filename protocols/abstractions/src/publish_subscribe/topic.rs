@@ -1,4 +1,4 @@
-//! Topics, and patterns of them.
+//! Hierarchical topics and wildcard topic filters.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -6,15 +6,15 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::text::Text;
 
-use crate::messaging::Condition;
+use crate::messaging::HeaderCondition;
 
-/// What an event is about.
+/// The topic of an event, together with the event's headers.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "Text", into = "Text")]
 pub struct Topic {
-    /// In levels, `house/kitchen/heat`.
+    /// The hierarchical name, such as `house/kitchen/heat`.
     pub name: Text,
-    /// What else there is to know of it, such as `degrees=21`.
+    /// Additional attributes of the event, such as `degrees=21`.
     pub headers: Vec<Text>,
 }
 
@@ -25,7 +25,7 @@ impl From<&str> for Topic {
     }
 }
 
-/// Between name and headers when they are written as one text: a topic without headers is its name.
+/// Separates the name and the headers in the string encoding. A topic without headers is encoded as just its name.
 const SEPARATOR: &str = "\u{1f}";
 
 impl From<Text> for Topic {
@@ -57,58 +57,63 @@ impl fmt::Display for Topic {
     }
 }
 
-/// Which topics one wants to hear of: in the name `+` stands for any one level, and `#` for any number of them; the headers are
-/// [conditions](Condition) on those of an event, `degrees>=30`.
+/// A filter that selects topics by name and headers.
+///
+/// In the name, `+` matches exactly one level and `#` matches zero or more levels. Each header is a
+/// [condition](HeaderCondition) on the event's headers, such as `degrees>=30`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Pattern(pub Topic);
+pub struct TopicFilter(pub Topic);
 
-impl fmt::Display for Pattern {
+impl fmt::Display for TopicFilter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
     }
 }
 
-impl Pattern {
-    /// Is this one of the topics?
+impl TopicFilter {
+    /// Returns whether `topic` matches the filter's name and satisfies all of its conditions.
     #[must_use]
     pub fn matches(&self, topic: &Topic) -> bool {
-        let Pattern(Topic { name, headers }) = self;
+        let TopicFilter(Topic { name, headers }) = self;
         let holds = |header: &Text| {
-            let condition = Condition::parse(header.as_str());
-            condition.is_some_and(|condition| condition.holds(&topic.headers))
+            let condition = HeaderCondition::parse(header.as_str());
+            condition.is_some_and(|condition| condition.matches(&topic.headers))
         };
         matches(name.as_str(), topic.name.as_str(), '/', "+") && headers.iter().all(holds)
     }
 }
 
-/// Does a pattern match a topic? Its levels are `divided` by a character. In the pattern `one` stands for any one level, and `#` for any
-/// number of them.
-pub fn matches(pattern: &str, topic: &str, divided: char, one: &str) -> bool {
-    let pattern: Vec<&str> = pattern.split(divided).collect();
-    let topic: Vec<&str> = topic.split(divided).collect();
-    let (mut at, mut level) = (0, 0);
-    // Behind the last `#`, and the first level that it does not stand for so far.
-    let mut last = None;
+/// Returns whether `topic` matches `pattern`. Both are split into levels at `separator`. In the pattern,
+/// `single_wildcard` matches exactly one level and `#` matches zero or more levels.
+pub fn matches(pattern: &str, topic: &str, separator: char, single_wildcard: &str) -> bool {
+    let pattern: Vec<&str> = pattern.split(separator).collect();
+    let topic: Vec<&str> = topic.split(separator).collect();
+    let (mut pattern_index, mut level) = (0, 0);
+    // The backtracking point: the pattern index after the last `#`, and the first topic level that this `#` has not
+    // consumed.
+    let mut backtrack = None;
     while level < topic.len() {
-        match pattern.get(at) {
+        match pattern.get(pattern_index) {
             Some(&"#") => {
-                at += 1;
-                last = Some((at, level));
+                pattern_index += 1;
+                backtrack = Some((pattern_index, level));
             }
-            Some(word) if *word == one || *word == topic[level] => {
-                at += 1;
+            Some(segment) if *segment == single_wildcard || *segment == topic[level] => {
+                pattern_index += 1;
                 level += 1;
             }
             _ => {
-                let Some((behind, from)) = last else {
+                let Some((after_wildcard, from)) = backtrack else {
                     return false;
                 };
-                (at, level) = (behind, from + 1);
-                last = Some((behind, level));
+                (pattern_index, level) = (after_wildcard, from + 1);
+                backtrack = Some((after_wildcard, level));
             }
         }
     }
-    pattern[at..].iter().all(|word| *word == "#")
+    pattern[pattern_index..]
+        .iter()
+        .all(|segment| *segment == "#")
 }
 
 #[cfg(test)]
@@ -116,8 +121,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn plus_is_one_level_and_hash_any_number() {
-        let matches = |pattern: &str, topic: &str| Pattern(pattern.into()).matches(&topic.into());
+    fn plus_matches_one_level_and_hash_matches_many() {
+        let matches =
+            |pattern: &str, topic: &str| TopicFilter(pattern.into()).matches(&topic.into());
         for pattern in [
             "a/b/c", "a/+/c", "a/#", "#", "+/+/+", "a/b/c/#", "#/c", "a/#/b/#",
         ] {
@@ -126,20 +132,23 @@ mod tests {
         for pattern in ["a/b", "a/+", "+/+", "a/b/c/+", "#/b", "b/#", "", "a/#/a"] {
             assert!(!matches(pattern, "a/b/c"), "{pattern}");
         }
-        assert!(matches("#/b/c", "b/b/b/c"), "it tries again further on");
+        assert!(matches("#/b/c", "b/b/b/c"), "matching backtracks");
     }
 
     #[test]
-    fn a_pattern_can_ask_for_headers() {
-        let with = |name: &str, headers: &[&str]| Topic {
+    fn filter_checks_header_conditions() {
+        let topic_with_headers = |name: &str, headers: &[&str]| Topic {
             headers: headers.iter().map(|header| Text::from(*header)).collect(),
             ..name.into()
         };
-        let hot = Pattern(with("+/heat", &["degrees>=30"]));
-        assert!(hot.matches(&with("hall/heat", &["degrees=31", "indoors"])));
-        assert!(!hot.matches(&with("hall/heat", &["degrees=29"])));
+        let hot = TopicFilter(topic_with_headers("+/heat", &["degrees>=30"]));
+        assert!(hot.matches(&topic_with_headers("hall/heat", &["degrees=31", "indoors"])));
+        assert!(!hot.matches(&topic_with_headers("hall/heat", &["degrees=29"])));
         assert!(!hot.matches(&"hall/heat".into()));
-        for topic in [with("a", &[]), with("a", &["b", "c=d"])] {
+        for topic in [
+            topic_with_headers("a", &[]),
+            topic_with_headers("a", &["b", "c=d"]),
+        ] {
             assert_eq!(Topic::from(Text::from(topic.clone())), topic);
         }
     }

@@ -1,6 +1,6 @@
-//! Patterns of several events: so many of one topic within a time.
+//! Threshold subscriptions, which fire when enough events occur on one topic within a sliding time window.
 //!
-//! Source: the complex event processing of Luckham 2002 ("The power of events"), in its simplest form.
+//! This is the simplest form of complex event processing (Luckham 2002, *The Power of Events*).
 
 use alloc::collections::{BTreeMap, VecDeque};
 use core::fmt;
@@ -8,19 +8,19 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::text::Text;
-use sim_core::kernel::time::{LocalTime, Span};
+use sim_core::kernel::time::{LocalTime, SimDuration};
 
-use super::topic::Pattern;
+use super::topic::TopicFilter;
 
-/// What somebody wants to hear of only if it comes several times: three failures of one door within a minute.
+/// A subscription that fires only for repeated events, such as three failures of the same door within a minute.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Watch {
-    /// Which topics: each is counted by itself.
-    pub pattern: Pattern,
-    /// How many events.
-    pub times: u32,
-    /// Within which time, on the broker's wall clock.
-    pub within: Span,
+    /// The topics to watch. Each matching topic is counted separately.
+    pub pattern: TopicFilter,
+    /// The number of events that triggers a notification.
+    pub threshold: u32,
+    /// The length of the sliding window, measured on the broker's wall clock.
+    pub window: SimDuration,
 }
 
 impl fmt::Display for Watch {
@@ -28,32 +28,32 @@ impl fmt::Display for Watch {
         write!(
             f,
             "{} {} times within {}",
-            self.pattern, self.times, self.within
+            self.pattern, self.threshold, self.window
         )
     }
 }
 
-/// When the last events came that somebody watches, by who that is and by the topic.
+/// The arrival times of recent events, per subscriber, watch and topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Counts(BTreeMap<(NodeId, Watch, Text), VecDeque<LocalTime>>);
+pub struct WatchCounter(BTreeMap<(NodeId, Watch, Text), VecDeque<LocalTime>>);
 
-impl Counts {
-    /// An event has come: are there enough of them now? Then it begins to count anew.
-    pub fn count(&mut self, node: NodeId, watch: &Watch, topic: &Text, now: LocalTime) -> bool {
-        let name = (node, watch.clone(), topic.clone());
-        let times = self.0.entry(name).or_default();
+impl WatchCounter {
+    /// Records an event. If this reaches the threshold, resets the count and returns `true`.
+    pub fn record(&mut self, node: NodeId, watch: &Watch, topic: &Text, now: LocalTime) -> bool {
+        let key = (node, watch.clone(), topic.clone());
+        let times = self.0.entry(key).or_default();
         while times
             .front()
-            .is_some_and(|first| first.after(watch.within) < now)
+            .is_some_and(|first| first.after(watch.window) < now)
         {
             times.pop_front();
         }
         times.push_back(now);
-        let is_enough = times.len() >= watch.times as usize;
-        if is_enough {
+        let threshold_reached = times.len() >= watch.threshold as usize;
+        if threshold_reached {
             times.clear();
         }
-        is_enough
+        threshold_reached
     }
 }
 
@@ -62,19 +62,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn three_within_a_minute_are_enough() {
+    fn fires_at_threshold_within_window() {
         let watch = Watch {
-            pattern: Pattern("door/+".into()),
-            times: 3,
-            within: Span::from_secs(60),
+            pattern: TopicFilter("door/+".into()),
+            threshold: 3,
+            window: SimDuration::from_secs(60),
         };
-        let mut counts = Counts::default();
+        let mut counter = WatchCounter::default();
         let mut at = |seconds, topic: &str| {
-            let now = LocalTime::from_nanos(0).after(Span::from_secs(seconds));
-            counts.count(NodeId(1), &watch, &topic.into(), now)
+            let now = LocalTime::from_nanos(0).after(SimDuration::from_secs(seconds));
+            counter.record(NodeId(1), &watch, &topic.into(), now)
         };
-        let told = [0, 50, 100, 105, 110].map(|seconds| at(seconds, "door/1"));
-        assert_eq!(told, [false, false, false, true, false]);
-        assert!(!at(111, "door/2"), "another door");
+        let fired = [0, 50, 100, 105, 110].map(|seconds| at(seconds, "door/1"));
+        assert_eq!(fired, [false, false, false, true, false]);
+        assert!(!at(111, "door/2"), "topics are counted separately");
     }
 }

@@ -1,6 +1,6 @@
-//! Registers: one value that every process may read and write.
+//! Registers: a shared value that every process can read and write.
 
 mod port;
 pub mod property;
 
-pub use port::{Atomic, Converging, Operation, Register, Reply};
+pub use port::{Atomic, EventuallyConsistent, Register, RegisterOperation, Reply};

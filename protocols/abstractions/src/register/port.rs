@@ -1,4 +1,4 @@
-//! The port of a register.
+//! The register port and its consistency guarantees.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -7,76 +7,92 @@ use core::marker::PhantomData;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-/// Request of a register: `<r, Write | v>` and `<r, Read>`.
+/// A request to write or read the register: `<r, Write | v>` or `<r, Read>`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Operation<V> {
-    /// Store a value. Answered by [`Reply::Wrote`].
+pub enum RegisterOperation<V> {
+    /// Writes a value. Completes with [`Reply::Wrote`].
     Write(V),
-    /// Tell the value. Answered by [`Reply::Value`].
+    /// Reads the register. Completes with [`Reply::Value`].
     Read,
 }
 
-impl<V: fmt::Display> fmt::Display for Operation<V> {
+impl<V: fmt::Display> fmt::Display for RegisterOperation<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Operation::Write(value) => write!(f, "Write {value}"),
-            Operation::Read => f.write_str("Read"),
+            RegisterOperation::Write(value) => write!(f, "Write {value}"),
+            RegisterOperation::Read => f.write_str("Read"),
         }
     }
 }
 
-/// Indication of a register.
+/// An indication from a register.
 ///
-/// The *content* of a register at a process is a list: empty if nothing was written yet, one value as a rule, several if
-/// writes were concurrent and the register keeps both. It is sorted and names no value twice. It changes with
-/// [`Reply::Changed`] and only then, for one's own writes too. A read tells that content or, if it asks other processes first,
-/// a newer one.
+/// The *content* of a register at a process is a sorted list without duplicates. The list is empty before the first
+/// write and normally holds one value. It holds several values (siblings) if the register keeps concurrent writes.
+///
+/// [`Reply::Changed`] reports every change of the content, including those from local writes. A read returns the local
+/// content. If the register queries other processes first, a read can return newer content.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Reply<V> {
-    /// The write of this value is done: if it is not in the content by now, it took no effect here.
+    /// The write of this value completed. If the value is not in the local content by now, the write had no local
+    /// effect.
     Wrote(V),
-    /// What was read: the content.
+    /// A read completed and returned this content.
     Value(Vec<V>),
-    /// The content is another than before.
+    /// The local content changed to these values.
     Changed(Vec<V>),
 }
 
 impl<V: fmt::Display> fmt::Display for Reply<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (said, content) = match self {
+        let (label, content) = match self {
             Reply::Wrote(value) => return write!(f, "Wrote {value}"),
             Reply::Value(content) => ("Value", content),
             Reply::Changed(content) => ("Changed to", content),
         };
-        f.write_str(said)?;
+        f.write_str(label)?;
         if content.is_empty() {
             f.write_str(" nothing")?;
         }
-        for (place, value) in content.iter().enumerate() {
-            write!(f, "{} {value}", if place == 0 { "" } else { " |" })?;
+        for (index, value) in content.iter().enumerate() {
+            write!(f, "{} {value}", if index == 0 { "" } else { " |" })?;
         }
         Ok(())
     }
 }
 
-/// A register that holds a `V`, with the guarantee `G`.
+/// The port of a register with value type `V` and guarantee `G`.
+///
+/// # Examples
+///
+/// ```
+/// use abstractions::register::{RegisterOperation, Register, Reply};
+/// use sim_core::kernel::prelude::*;
+///
+/// let request: Req<Register<u32>> = RegisterOperation::Write(7);
+/// assert_eq!(request.to_string(), "Write 7");
+///
+/// // After concurrent writes, a read can return several siblings.
+/// let reply: Ind<Register<u32>> = Reply::Value(vec![7, 8]);
+/// assert_eq!(reply.to_string(), "Value 7 | 8");
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Register<V, G = Converging>(PhantomData<fn() -> (V, G)>);
+pub struct Register<V, G = EventuallyConsistent>(PhantomData<fn() -> (V, G)>);
 
 impl<V: Payload, G: Guarantee> Port for Register<V, G> {
-    type Request = Operation<V>;
+    type Request = RegisterOperation<V>;
     type Indication = Reply<V>;
 }
 
-/// Replicas show the same after the last write, some time.
+/// Eventual consistency: once writes stop, all replicas converge to the same content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Converging;
+pub struct EventuallyConsistent;
 
-/// An atomic register that everybody may write and read, CGR module 4.3: it looks as if there were only one.
+/// A multi-writer, multi-reader atomic register, CGR module 4.3: reads and writes are linearizable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Atomic;
 
-impl Guarantee for Converging {}
+impl Guarantee for EventuallyConsistent {}
 impl Guarantee for Atomic {}
 
 #[cfg(test)]
@@ -86,8 +102,8 @@ mod tests {
     use alloc::vec;
 
     #[test]
-    fn a_trace_shows_siblings_side_by_side() {
-        assert_eq!(Operation::Write(7).to_string(), "Write 7");
+    fn display_lists_all_siblings() {
+        assert_eq!(RegisterOperation::Write(7).to_string(), "Write 7");
         assert_eq!(Reply::<u8>::Value(vec![]).to_string(), "Value nothing");
         assert_eq!(Reply::Changed(vec![7, 8]).to_string(), "Changed to 7 | 8");
     }

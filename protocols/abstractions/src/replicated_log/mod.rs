@@ -1,9 +1,10 @@
-//! A replicated log: all processes say the same commands in the same order, although some crash.
+//! Replicated logs: all processes commit the same commands in the same order, even if some processes crash.
 //!
-//! That is what consensus, one instance after the other, is good for (Lamport 1978; Schneider 1990): who applies the commands of
-//! the log to a deterministic state machine has the same state as everybody else. Raft offers this port.
+//! A replicated log is a sequence of consensus instances, and the basis of state machine replication (Lamport 1978;
+//! Schneider 1990). Replicas that apply the log to a deterministic state machine reach the same state. Raft implements
+//! this port.
 
 mod port;
 pub mod property;
 
-pub use port::{Demand, Notice, ReplicatedLog};
+pub use port::{LogIndication, LogRequest, ReplicatedLog};

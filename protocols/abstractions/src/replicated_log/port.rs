@@ -1,4 +1,4 @@
-//! The port of a replicated log.
+//! The replicated log port: appends, compaction, linearizable reads and membership changes.
 
 use core::fmt;
 use core::marker::PhantomData;
@@ -8,89 +8,109 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-/// Request of a replicated log.
+/// A request to a replicated log of commands `C`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Demand<C> {
-    /// Append this command. As long as the process is up it tries again until the command is committed, so that it may be
-    /// committed twice; whoever must not carry it out twice gives it a name.
+pub enum LogRequest<C> {
+    /// Appends a command. While the process is up, it retries until the command is committed, so the command can be
+    /// committed more than once. To execute it only once, include a unique ID and deduplicate.
     Append(C),
-    /// The commands up to this index are not needed any more: `state` is what has become of them. `u64::MAX` is all that were
-    /// committed.
+    /// Compacts the log by replacing a prefix with a snapshot.
     Compact {
-        /// The index of the last command in the state.
-        upto: u64,
-        /// Whatever the layer above wants to have back in [`Notice::Restored`].
+        /// The index of the last command in the snapshot. `u64::MAX` means all committed commands.
+        last_index: u64,
+        /// The snapshot. The log treats it as opaque and returns it in [`LogIndication::Restored`].
         state: Vec<u8>,
     },
-    /// Say [`Notice::Readable`] with this number as soon as all has been said that anybody knew to be committed before the
-    /// request. Only who leads answers.
+    /// Starts a linearizable read with this ID. The log indicates [`LogIndication::Readable`] once it has indicated
+    /// every command that any process knew to be committed before the request. Only the leader responds.
     Read(u32),
-    /// Make this process a member.
+    /// Adds this process to the cluster membership.
     Add(NodeId),
-    /// Let this process be a member no longer.
+    /// Removes this process from the cluster membership.
     Remove(NodeId),
 }
 
-impl<C: fmt::Display> fmt::Display for Demand<C> {
+impl<C: fmt::Display> fmt::Display for LogRequest<C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Demand::Append(command) => write!(f, "Append {command}"),
-            Demand::Compact { .. } => f.write_str("Compact"),
-            Demand::Read(number) => write!(f, "Read {number}"),
-            Demand::Add(node) => write!(f, "Add {node}"),
-            Demand::Remove(node) => write!(f, "Remove {node}"),
+            LogRequest::Append(command) => write!(f, "Append {command}"),
+            LogRequest::Compact { .. } => f.write_str("Compact"),
+            LogRequest::Read(read_id) => write!(f, "Read {read_id}"),
+            LogRequest::Add(node) => write!(f, "Add {node}"),
+            LogRequest::Remove(node) => write!(f, "Remove {node}"),
         }
     }
 }
 
-/// Indication of a replicated log.
+/// An indication from a replicated log of commands `C`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Notice<C> {
-    /// In this term the process knows this leader, or none.
+pub enum LogIndication<C> {
+    /// The leader that this process knows for a term, if any.
     Leader {
-        /// The term: there is at most one leader in each.
+        /// The term. Each term has at most one leader.
         term: u64,
-        /// Who leads, perhaps the process itself.
+        /// The leader, which can be this process. `None` if the leader is unknown.
         leader: Option<NodeId>,
     },
-    /// This command is committed. A process says the commands in the order of the log; after a crash it begins anew.
+    /// A command is committed. A process indicates commands in log order, and starts from the beginning again after a
+    /// restart.
     Committed {
-        /// Its place in the log, from 1. Entries that are not commands have places of their own.
+        /// The log index, starting at 1. Entries other than commands also use indexes, so there can be gaps.
         index: u64,
-        /// The command.
+        /// The committed command.
         command: C,
     },
-    /// This state stands for all commands up to an index, which will not be said: somebody has compacted the log.
+    /// A snapshot replaces all commands up to an index. Those commands were compacted and will not be indicated.
     Restored {
-        /// The index of the last command in the state.
+        /// The index of the last command in the snapshot.
         index: u64,
-        /// What was given with [`Demand::Compact`].
+        /// The snapshot that was passed to [`LogRequest::Compact`].
         state: Vec<u8>,
     },
-    /// The answer to [`Demand::Read`].
+    /// The response to the [`LogRequest::Read`] with this ID. It is now safe to read the local state.
     Readable(u32),
 }
 
-impl<C: fmt::Display> fmt::Display for Notice<C> {
+impl<C: fmt::Display> fmt::Display for LogIndication<C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Notice::Leader {
+            LogIndication::Leader {
                 term,
                 leader: Some(leader),
             } => write!(f, "{leader} leads in term {term}"),
-            Notice::Leader { term, leader: None } => write!(f, "no leader in term {term}"),
-            Notice::Committed { index, command } => write!(f, "{index}: {command}"),
-            Notice::Restored { index, .. } => write!(f, "state after {index}"),
-            Notice::Readable(number) => write!(f, "Readable {number}"),
+            LogIndication::Leader { term, leader: None } => write!(f, "no leader in term {term}"),
+            LogIndication::Committed { index, command } => write!(f, "{index}: {command}"),
+            LogIndication::Restored { index, .. } => write!(f, "state after {index}"),
+            LogIndication::Readable(read_id) => write!(f, "Readable {read_id}"),
         }
     }
 }
 
-/// A replicated log of commands `C`.
+/// The port of a replicated log of commands `C`.
+///
+/// # Examples
+///
+/// ```
+/// use abstractions::replicated_log::LogIndication;
+///
+/// // A replicated counter applies the committed commands in log order.
+/// let indications: [LogIndication<u64>; 3] = [
+///     LogIndication::Leader { term: 1, leader: None },
+///     LogIndication::Committed { index: 2, command: 5 },
+///     LogIndication::Committed { index: 3, command: 7 },
+/// ];
+/// let mut counter = 0;
+/// for indication in indications {
+///     if let LogIndication::Committed { command, .. } = indication {
+///         counter += command;
+///     }
+/// }
+/// assert_eq!(counter, 12);
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ReplicatedLog<C>(PhantomData<fn() -> C>);
 
 impl<C: Payload> Port for ReplicatedLog<C> {
-    type Request = Demand<C>;
-    type Indication = Notice<C>;
+    type Request = LogRequest<C>;
+    type Indication = LogIndication<C>;
 }

@@ -1,13 +1,15 @@
-//! Remote procedure calls: what one process asks of another, and the services that are asked.
+//! Remote procedure calls (RPC): the client and server ports, and example services.
 
 mod port;
 pub mod property;
 mod service;
 
 pub use port::{
-    Call, Calling, Cause, EffectNumber, Executed, Key, Outcome, Progress, Rpc, Serving,
+    Call, CallEvent, CallOutcome, ClientPort, EffectNumber, Executed, FailureCause, IdempotencyKey,
+    Rpc, ServerPort,
 };
 pub use service::{
-    Bank, BankReply, BankRequest, Both, Counter, CounterReply, CounterRequest, Fenced, FencedReply,
-    FencedRequest, Follow, KeyValue, KeyValueReply, KeyValueRequest, Service, Side, Token,
+    Bank, BankReply, BankRequest, Combined, CombinedState, Counter, CounterReply, CounterRequest,
+    FencedRegister, FencedReply, FencedRequest, FencingToken, FollowUp, KeyValue, KeyValueReply,
+    KeyValueRequest, Service,
 };

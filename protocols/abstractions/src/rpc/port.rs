@@ -1,4 +1,4 @@
-//! The ports of remote calls: of who calls, and of who serves.
+//! The client and server ports for remote procedure calls.
 
 use core::fmt;
 use core::marker::PhantomData;
@@ -8,24 +8,25 @@ use sim_core::kernel::prelude::*;
 
 use super::service::Service;
 
-/// The idempotency key of a call, the same in all its attempts.
+/// The idempotency key of a call. All attempts of a call use the same key.
 ///
-/// If a server calls others on behalf of a client, these calls bear the client's key, so that all of them are one operation.
+/// If a server calls other servers on behalf of a client, those calls carry the client's key, so they count as one
+/// operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Key {
+pub struct IdempotencyKey {
     /// The client that makes the call.
     pub client: NodeId,
-    /// The client's life in which it does.
+    /// The client's incarnation at the time of the call.
     pub incarnation: u32,
-    /// The number of the call in this life, from 1.
-    pub number: u32,
-    /// Which part of it, where a server asks several others for one call; else 0.
+    /// The call's sequence number within that incarnation, starting at 1.
+    pub seq: u32,
+    /// The number of the subcall if a server fans the call out to several other servers, and 0 otherwise.
     pub part: u32,
 }
 
-impl fmt::Display for Key {
+impl fmt::Display for IdempotencyKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "#{}.{}", self.client.0, self.number)?;
+        write!(f, "#{}.{}", self.client.0, self.seq)?;
         if self.part > 0 {
             write!(f, "/{}", self.part)?;
         }
@@ -36,55 +37,55 @@ impl fmt::Display for Key {
     }
 }
 
-/// How a call ended, as far as its caller can know.
+/// The outcome of a call, from the client's point of view.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Outcome<R> {
-    /// It was carried out, and this was answered.
+pub enum CallOutcome<R> {
+    /// The server executed the call and returned this reply.
     Success(R),
-    /// It was not executed: the server rejected every attempt. Over links that can duplicate a request, a client reports
-    /// [`Unknown`](Outcome::Unknown) instead, because the server may reject one copy and execute the other.
+    /// The call was not executed: the server rejected every attempt. Over links that can duplicate a request, a client
+    /// reports [`Unknown`](Self::Unknown) instead, because the server may reject one copy and execute the other.
     Refused,
-    /// It was not carried out: it was not even sent.
-    Failed(Cause),
-    /// It may have been carried out or not: the server no longer knows of a call as old as this.
+    /// The call was not executed because the client never sent it.
+    Failed(FailureCause),
+    /// The call may or may not have been executed: the server no longer keeps records of calls this old.
     Expired,
-    /// It may have been carried out or not: no answer came in time.
+    /// The call may or may not have been executed: no response arrived in time.
     Unknown,
 }
 
-/// Why a call was not sent.
+/// The reason why a client did not send a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Cause {
+pub enum FailureCause {
     /// The circuit breaker is open.
     BreakerOpen,
-    /// As many calls as may be are under way (bulkhead).
+    /// The client has reached its limit of calls in flight (bulkhead).
     TooMany,
-    /// Its deadline had passed.
+    /// The call's deadline had already passed.
     TooLate,
 }
 
-impl<R> Outcome<R> {
-    /// True if the caller knows that it was not carried out.
+impl<R> CallOutcome<R> {
+    /// Returns whether the client knows that the call was not executed.
     pub const fn is_definite_failure(&self) -> bool {
-        matches!(self, Outcome::Refused | Outcome::Failed(_))
+        matches!(self, CallOutcome::Refused | CallOutcome::Failed(_))
     }
 }
 
-impl<R: fmt::Display> fmt::Display for Outcome<R> {
+impl<R: fmt::Display> fmt::Display for CallOutcome<R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Outcome::Success(reply) => write!(f, "Success {reply}"),
-            Outcome::Refused => f.write_str("Refused"),
-            Outcome::Failed(Cause::BreakerOpen) => f.write_str("Failed: breaker open"),
-            Outcome::Failed(Cause::TooMany) => f.write_str("Failed: too many calls"),
-            Outcome::Failed(Cause::TooLate) => f.write_str("Failed: too late"),
-            Outcome::Expired => f.write_str("Expired"),
-            Outcome::Unknown => f.write_str("Unknown"),
+            CallOutcome::Success(reply) => write!(f, "Success {reply}"),
+            CallOutcome::Refused => f.write_str("Refused"),
+            CallOutcome::Failed(FailureCause::BreakerOpen) => f.write_str("Failed: breaker open"),
+            CallOutcome::Failed(FailureCause::TooMany) => f.write_str("Failed: too many calls"),
+            CallOutcome::Failed(FailureCause::TooLate) => f.write_str("Failed: too late"),
+            CallOutcome::Expired => f.write_str("Expired"),
+            CallOutcome::Unknown => f.write_str("Unknown"),
         }
     }
 }
 
-/// Request of a caller: `Call(Add(1))`.
+/// A request to a client to make a call, such as `Call(Add(1))`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Call<Q>(pub Q);
 
@@ -94,82 +95,82 @@ impl<Q: fmt::Display> fmt::Display for Call<Q> {
     }
 }
 
-/// Indication of a caller.
+/// An indication from a client that a call started or finished.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Progress<Q, R> {
-    /// A call begins: the one that was asked for, or one that [follows](Service::follow) from another.
+pub enum CallEvent<Q, R> {
+    /// A call started. It was either requested directly or is a [follow-up](Service::follow_up) to another call.
     Begun {
-        /// Its name.
-        key: Key,
-        /// What is asked.
+        /// The idempotency key of the call.
+        key: IdempotencyKey,
+        /// The request sent to the service.
         request: Q,
-        /// How long it may take, on the client's monotonic clock.
-        deadline: Option<Span>,
+        /// The maximum duration of the call, measured on the client's monotonic clock.
+        deadline: Option<SimDuration>,
     },
-    /// A call has ended.
+    /// A call finished.
     Ended {
-        /// Its name.
-        key: Key,
-        /// How.
-        outcome: Outcome<R>,
-        /// How often it was sent: retries and hedges count.
+        /// The idempotency key of the call.
+        key: IdempotencyKey,
+        /// The result that the client observed.
+        outcome: CallOutcome<R>,
+        /// The number of attempts, including retries and hedged requests.
         attempts: u32,
     },
 }
 
-impl<Q: fmt::Display, R: fmt::Display> fmt::Display for Progress<Q, R> {
+impl<Q: fmt::Display, R: fmt::Display> fmt::Display for CallEvent<Q, R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Progress::Begun { key, request, .. } => write!(f, "{key} {request} begun"),
-            Progress::Ended {
+            CallEvent::Begun { key, request, .. } => write!(f, "{key} {request} begun"),
+            CallEvent::Ended {
                 key,
                 outcome,
                 attempts,
             } => {
-                let times = if *attempts == 1 {
+                let noun = if *attempts == 1 {
                     "attempt"
                 } else {
                     "attempts"
                 };
-                write!(f, "{key} {outcome}, {attempts} {times}")
+                write!(f, "{key} {outcome}, {attempts} {noun}")
             }
         }
     }
 }
 
-/// Indication of a server: it has carried out a call.
+/// An indication from a server that it executed a call.
 ///
-/// After a crash it says once more what it did last, as its disk tells.
+/// After a restart, the server repeats the indication for the last call that it persisted.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Executed<Q, R> {
-    /// Whose.
-    pub key: Key,
-    /// What was asked.
+    /// The idempotency key of the call.
+    pub key: IdempotencyKey,
+    /// The request that was executed.
     pub request: Q,
-    /// What was answered.
+    /// The service's reply.
     pub reply: R,
-    /// Which effect on the server's state it was; `None` if it only read.
+    /// The sequence number of the resulting state change, or `None` if the call did not change the state.
     pub effect: Option<EffectNumber>,
 }
 
-/// The number of an effect on a state, from 1.
+/// The sequence number of a change to a service's state, starting at 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "u64", into = "u64")]
 pub enum EffectNumber {
-    /// The state is the server's own.
+    /// A change to the state of a single, unreplicated server.
     Own(u64),
-    /// Several servers are replicas of one state: if two of them say the same, it is one effect.
+    /// A change to replicated state. If several replicas report the same number, it counts as one effect.
     Shared(u64),
 }
 
-/// Marks numbers of [`EffectNumber::Shared`] where they are encoded: nobody counts so far.
-const SHARED: u64 = 1 << 63;
+/// The bit that marks [`EffectNumber::Shared`] in the encoding. Sequence numbers never grow large enough to use it.
+const SHARED_BIT: u64 = 1 << 63;
 
 impl From<u64> for EffectNumber {
     fn from(encoded: u64) -> Self {
-        match encoded & SHARED {
+        match encoded & SHARED_BIT {
             0 => EffectNumber::Own(encoded),
-            _ => EffectNumber::Shared(encoded & !SHARED),
+            _ => EffectNumber::Shared(encoded & !SHARED_BIT),
         }
     }
 }
@@ -178,13 +179,13 @@ impl From<EffectNumber> for u64 {
     fn from(effect: EffectNumber) -> u64 {
         match effect {
             EffectNumber::Own(number) => number,
-            EffectNumber::Shared(number) => number | SHARED,
+            EffectNumber::Shared(number) => number | SHARED_BIT,
         }
     }
 }
 
 impl EffectNumber {
-    /// The same effect, on a state that has replicas.
+    /// Converts the number to [`EffectNumber::Shared`], for use with replicated state.
     #[must_use]
     pub const fn shared(self) -> Self {
         match self {
@@ -217,23 +218,37 @@ impl<Q: fmt::Display, R: fmt::Display> fmt::Display for Executed<Q, R> {
     }
 }
 
-/// The port of a process that calls the service `S`.
+/// The port of a client of the service `S`.
+///
+/// # Examples
+///
+/// ```
+/// use abstractions::rpc::{Call, ClientPort, Counter, CounterReply, CounterRequest, CallOutcome};
+/// use sim_core::kernel::prelude::*;
+///
+/// let request: Req<ClientPort<Counter>> = Call(CounterRequest::Add(1));
+/// assert_eq!(request.to_string(), "Call Add(1)");
+///
+/// // After a timeout, the client cannot assume that the call was not executed.
+/// let outcome: CallOutcome<CounterReply> = CallOutcome::Unknown;
+/// assert!(!outcome.is_definite_failure());
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Calling<S>(PhantomData<fn() -> S>);
+pub struct ClientPort<S>(PhantomData<fn() -> S>);
 
-impl<S: Service> Port for Calling<S> {
+impl<S: Service> Port for ClientPort<S> {
     type Request = Call<S::Request>;
-    type Indication = Progress<S::Request, S::Reply>;
+    type Indication = CallEvent<S::Request, S::Reply>;
 }
 
-/// The port of a process that serves `S`.
+/// The port of a server for the service `S`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Serving<S>(PhantomData<fn() -> S>);
+pub struct ServerPort<S>(PhantomData<fn() -> S>);
 
-impl<S: Service> Port for Serving<S> {
+impl<S: Service> Port for ServerPort<S> {
     type Request = Never;
     type Indication = Executed<S::Request, S::Reply>;
 }
 
-/// The port of a cluster of clients and servers: properties are judged here.
-pub type Rpc<S> = EitherPort<Calling<S>, Serving<S>>;
+/// The combined port of a cluster of clients and servers. RPC properties observe this port.
+pub type Rpc<S> = EitherPort<ClientPort<S>, ServerPort<S>>;

@@ -1,6 +1,7 @@
-//! Sagas: a transaction of several steps, each at another service, that takes back what it has done if one of them is refused.
+//! Sagas: transactions whose steps run at different services. If a service rejects its step, the completed steps are
+//! compensated.
 
 mod port;
 pub mod property;
 
-pub use port::{Begin, Cluster, Progress, SagaId, Sagas, of_cluster};
+pub use port::{Begin, SagaCluster, SagaEvent, SagaId, Sagas, adapt_to_cluster};

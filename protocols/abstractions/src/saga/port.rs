@@ -1,4 +1,4 @@
-//! The port of sagas.
+//! The saga port: requests to a coordinator, and the events that coordinators and services report.
 
 use alloc::boxed::Box;
 use core::fmt;
@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::{Adapted, Property};
 
-use crate::atomic_commit::Outcome;
-use crate::messaging::Telling;
+use crate::atomic_commit::TransactionOutcome;
+use crate::messaging::IndicationOnly;
 
-/// Request to a coordinator: begin a saga.
+/// A request to a coordinator to start a saga.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Begin;
 
@@ -20,20 +20,20 @@ impl fmt::Display for Begin {
     }
 }
 
-/// The name of a saga.
+/// The unique ID of a saga.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SagaId {
-    /// Who sees to it.
+    /// The coordinator that runs the saga.
     pub coordinator: NodeId,
-    /// In which life that has begun it.
+    /// The incarnation of the coordinator that started the saga.
     pub incarnation: u32,
-    /// Its place among the sagas of that life, from 0.
-    pub number: u32,
+    /// The saga's sequence number within that incarnation, starting at 0.
+    pub seq: u32,
 }
 
 impl fmt::Display for SagaId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "#{}.{}", self.coordinator.0, self.number)?;
+        write!(f, "#{}.{}", self.coordinator.0, self.seq)?;
         match self.incarnation {
             0 => Ok(()),
             incarnation => write!(f, "@{incarnation}"),
@@ -41,65 +41,81 @@ impl fmt::Display for SagaId {
     }
 }
 
-/// What becomes of a saga, as its coordinator and the services tell. Who recovers says once more what it has written down last.
+/// An indication from a coordinator or a service about a saga. After a restart, a node repeats the last event that it
+/// persisted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Progress {
-    /// A coordinator answers for this saga.
+pub enum SagaEvent {
+    /// A coordinator started the saga and is responsible for finishing it.
     Begun {
-        /// Which.
+        /// The saga's ID.
         saga: SagaId,
-        /// Of how many steps it is, each at another service.
+        /// The number of steps. Each step runs at a different service.
         steps: u32,
     },
-    /// A service has done its step: all can see that.
+    /// A service executed its step, and the result is visible to other sagas.
     Done(SagaId),
-    /// A service has no room for its step.
+    /// A service rejected its step because it has no capacity left.
     Refused(SagaId),
-    /// A service has taken back its step.
+    /// A service compensated (undid) its step.
     Compensated(SagaId),
-    /// Its coordinator has nothing more to see to: all steps are done, or all that were are compensated.
-    Ended(SagaId, Outcome),
+    /// The saga finished: either all steps were executed, or all executed steps were compensated.
+    Ended(SagaId, TransactionOutcome),
 }
 
-impl fmt::Display for Progress {
+impl fmt::Display for SagaEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Progress::Begun { saga, steps } => write!(f, "{saga} begun, {steps} steps"),
-            Progress::Done(saga) => write!(f, "step of {saga} done"),
-            Progress::Refused(saga) => write!(f, "step of {saga} refused"),
-            Progress::Compensated(saga) => write!(f, "step of {saga} compensated"),
-            Progress::Ended(saga, Outcome::Commit) => write!(f, "{saga} committed"),
-            Progress::Ended(saga, Outcome::Abort) => write!(f, "{saga} aborted"),
+            SagaEvent::Begun { saga, steps } => write!(f, "{saga} begun, {steps} steps"),
+            SagaEvent::Done(saga) => write!(f, "step of {saga} done"),
+            SagaEvent::Refused(saga) => write!(f, "step of {saga} refused"),
+            SagaEvent::Compensated(saga) => write!(f, "step of {saga} compensated"),
+            SagaEvent::Ended(saga, TransactionOutcome::Commit) => write!(f, "{saga} committed"),
+            SagaEvent::Ended(saga, TransactionOutcome::Abort) => write!(f, "{saga} aborted"),
         }
     }
 }
 
-/// The port of a coordinator; services [tell](Telling) the same.
+/// The port of a saga coordinator. Services use the same indications through [`IndicationOnly`].
+///
+/// # Examples
+///
+/// ```
+/// use abstractions::atomic_commit::TransactionOutcome;
+/// use abstractions::saga::{SagaEvent, SagaId};
+///
+/// /// Returns the ID of the saga if the event reports that it was rolled back.
+/// fn aborted(event: SagaEvent) -> Option<SagaId> {
+///     match event {
+///         SagaEvent::Ended(saga, TransactionOutcome::Abort) => Some(saga),
+///         _ => None,
+///     }
+/// }
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Sagas;
 
 impl Port for Sagas {
     type Request = Begin;
-    type Indication = Progress;
+    type Indication = SagaEvent;
 }
 
-/// The port of coordinators and services.
-pub type Cluster = EitherPort<Sagas, Telling<Sagas>>;
+/// The combined port of a cluster of coordinators and services.
+pub type SagaCluster = EitherPort<Sagas, IndicationOnly<Sagas>>;
 
-/// A property of sagas, asked of the whole cluster.
+/// Adapts a saga property so that it observes both coordinators and services.
 #[must_use]
-pub fn of_cluster(property: Box<dyn Property<Sagas>>) -> Box<dyn Property<Cluster>> {
+pub fn adapt_to_cluster(property: Box<dyn Property<Sagas>>) -> Box<dyn Property<SagaCluster>> {
     Box::new(Adapted::new(property, request, indication))
 }
 
-const fn request(request: &Req<Cluster>) -> Option<&Begin> {
+const fn request(request: &Req<SagaCluster>) -> Option<&Begin> {
     match request {
         Either::Left(request) => Some(request),
         Either::Right(never) => match *never {},
     }
 }
 
-const fn indication(indication: &Ind<Cluster>) -> Option<&Progress> {
-    let (Either::Left(said) | Either::Right(said)) = indication;
-    Some(said)
+const fn indication(indication: &Ind<SagaCluster>) -> Option<&SagaEvent> {
+    let (Either::Left(event) | Either::Right(event)) = indication;
+    Some(event)
 }

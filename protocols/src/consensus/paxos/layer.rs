@@ -1,4 +1,4 @@
-//! A process: proposer, acceptor and learner in one.
+//! A Paxos process, which acts as proposer, acceptor and learner.
 
 use core::marker::PhantomData;
 
@@ -7,72 +7,76 @@ use alloc::collections::BTreeSet;
 use abstractions::consensus::{Consensus, Decide, Propose, Uniform};
 use sim_core::kernel::prelude::*;
 
-use super::message::{Ballot, Message, Retry, Stable, Vote, Write};
+use super::message::{Ballot, DiskWrite, Message, PersistentState, RetryTimer, Vote};
 
-/// The settings of Paxos, the same at all processes.
+/// Paxos settings. All processes must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Settings {
-    /// Who has proposed or voted, and has heard of no decision for this time, begins a new ballot. Each time it waits up to twice as long as before.
-    pub timeout: Span,
-    /// Who is overtaken by a higher ballot waits up to this time before it begins another, and up to twice as long each time;
-    /// without any it does so at once.
-    pub backoff: Span,
-    /// A mistake to be made.
+    /// Minimum time that a process waits for a decision, after it has proposed or voted, before it starts a new ballot.
+    /// The process adds random jitter, whose upper bound doubles with each ballot that it starts.
+    pub timeout: SimDuration,
+    /// Base for the random backoff after a higher ballot preempts a proposer. The upper bound doubles with each ballot
+    /// that the proposer starts. With zero, the proposer retries immediately.
+    pub backoff: SimDuration,
+    /// Deliberate bug to enable, if any.
     pub bug: Option<Bug>,
 }
 
-/// A mistake. Its name says what a process does.
+/// A deliberate bug, named after the faulty behavior.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Bug {
-    /// Promises and votes are not written to the disk: who recovers from a crash votes as if it never had.
+    /// An acceptor does not persist its promises and votes, so it forgets them in a crash.
     KeepsVotesInMemory,
-    /// A proposer proposes its own value, although promises tell it of votes for another.
+    /// A proposer uses its own value even if a `Promise` reports a vote for another value.
     IgnoresVotes,
 }
 
-/// Waiting times grow up to 2 to this power.
-const DOUBLED_MAX: u32 = 6;
+/// Maximum number of times that the backoff doubles.
+const MAX_BACKOFF_EXPONENT: u32 = 6;
 
-/// A process that takes part in one decision on a value `V`, over links `Q`.
+/// A process in one instance of Paxos that chooses a value `V`, over links `Q`.
 ///
-/// It marks `ballot_begun`, `ballot_overtaken` when a higher ballot makes it give up its own, `vote_refused` when it hears of a ballot
-/// that is too low, and `paxos_message_refused` for what nobody can have meant.
+/// Marks:
+/// * `ballot_begun`: the proposer started a ballot.
+/// * `ballot_overtaken`: a higher ballot preempted the proposer's ballot.
+/// * `vote_refused`: the acceptor rejected a ballot that is lower than its promise.
+/// * `paxos_message_refused`: the process dropped an invalid message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Paxos<V, Q> {
     settings: Settings,
-    /// What its disk holds, in memory.
-    stable: Stable<V>,
-    /// What it was asked to propose.
+    /// In-memory copy of the persistent state.
+    persistent: PersistentState<V>,
+    /// The value from the local `Propose` request.
     proposal: Option<V>,
-    /// The ballot that it leads.
-    ballot: Option<Lead<V>>,
-    /// How many ballots it has begun.
-    begun: u32,
+    /// The ballot that this process is currently conducting.
+    proposer: Option<ProposerState<V>>,
+    /// Number of ballots started, which determines the backoff.
+    ballots_started: u32,
     link: PhantomData<fn() -> Q>,
 }
 
-/// What the proposer of a ballot knows.
+/// The proposer's state for one ballot.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Lead<V> {
+struct ProposerState<V> {
     ballot: Ballot,
-    /// Who has promised or, once there is a value to vote for, who has voted.
-    with: BTreeSet<NodeId>,
-    /// The vote in the highest ballot that it was told of.
-    highest: Option<Vote<V>>,
-    /// What it wants votes for: the second phase.
+    /// The acceptors that have responded in the current phase, with `Promise` or `Accepted`.
+    responders: BTreeSet<NodeId>,
+    /// The vote with the highest ballot reported in phase 1.
+    highest_vote: Option<Vote<V>>,
+    /// The value proposed in phase 2. `None` during phase 1.
     value: Option<V>,
 }
 
 impl<V, Q> Paxos<V, Q> {
-    /// A process that has heard of nothing.
+    /// Creates a process that has not promised or voted.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         Paxos {
             settings,
-            stable: Stable::default(),
+            persistent: PersistentState::default(),
             proposal: None,
-            ballot: None,
-            begun: 0,
+            proposer: None,
+            ballots_started: 0,
             link: PhantomData,
         }
     }
@@ -81,48 +85,48 @@ impl<V, Q> Paxos<V, Q> {
 impl<V: Payload, Q: AtLeast<Perfect>> Protocol for Paxos<V, Q> {
     type Offers = Consensus<V, Uniform>;
     type Needs = Link<Message<V>, Q>;
-    type Timer = Retry;
-    type Disk = Stable<V>;
+    type Timer = RetryTimer;
+    type Disk = PersistentState<V>;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => self.on_boot(boot, fx),
             Event::Request(Propose(value)) => {
-                if let Some(decided) = &self.stable.decided {
+                if let Some(decided) = &self.persistent.decided {
                     // See `learn`.
                     fx.send(Group::Others, Message::Learn(decided.clone()));
                 } else if self.proposal.is_none() {
                     self.proposal = Some(value);
-                    self.begin(fx);
+                    self.start_ballot(fx);
                 }
             }
             Event::Indication(Arrival { from, msg }) => {
-                if !msg.is_possible(from, fx.nodes()) {
+                if !msg.is_valid(from, fx.nodes()) {
                     return fx.mark("paxos_message_refused");
                 }
                 self.on_message(from, msg, fx);
             }
-            Event::Timer(Retry) => self.begin(fx),
+            Event::Timer(RetryTimer) => self.start_ballot(fx),
         }
     }
 }
 
 impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
-    fn on_boot(&mut self, boot: Boot<Stable<V>>, fx: &mut impl Effects<Self>) {
-        let recovers = boot.is_recovery();
-        self.stable = boot.disk;
-        if !recovers {
+    fn on_boot(&mut self, boot: Boot<PersistentState<V>>, fx: &mut impl Effects<Self>) {
+        let is_recovery = boot.is_recovery();
+        self.persistent = boot.disk;
+        if !is_recovery {
             return;
         }
-        // It may have missed the decision, or have been the only one to know it.
-        match self.stable.decided.clone() {
+        // The process may have missed the decision, or may be the only one that knows it.
+        match self.persistent.decided.clone() {
             Some(value) => {
                 fx.indicate(Decide(value.clone()));
                 fx.send(Group::Others, Message::Learn(value));
             }
             None => {
                 fx.send(Group::Others, Message::Ask);
-                self.wait(fx);
+                self.arm_retry_timer(fx);
             }
         }
     }
@@ -131,30 +135,33 @@ impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
         if let Message::Learn(value) = msg {
             return self.learn(from, value, fx);
         }
-        if let Some(value) = &self.stable.decided {
-            // Whoever still tries does not know. Answers to ballots of its own come late, and from those who will be told.
+        if let Some(value) = &self.persistent.decided {
+            // The sender of these requests has not learned the decision yet. Late `Promise` and `Accepted` messages
+            // need no reply, because the decision is broadcast to their senders.
             if matches!(msg, Message::Prepare(_) | Message::Accept(_) | Message::Ask) {
                 fx.send(from, Message::Learn(value.clone()));
             }
             return;
         }
         match msg {
+            // Phase 1b: unless a higher ballot was promised, promise this one and report the last vote.
             Message::Prepare(ballot) => {
-                if !self.is_bound_by(ballot, fx) {
-                    if ballot > self.stable.promised {
-                        self.write(Write::Promise(ballot), fx);
+                if !self.has_promised_higher(ballot, fx) {
+                    if ballot > self.persistent.promised {
+                        self.persist(DiskWrite::Promise(ballot), fx);
                     }
-                    let vote = self.stable.voted.clone();
+                    let vote = self.persistent.last_vote.clone();
                     fx.send(from, Message::Promise(ballot, vote));
-                    self.give_way(ballot, fx);
+                    self.yield_to_ballot(ballot, fx);
                 }
             }
+            // Phase 2b: unless a higher ballot was promised, vote for the value.
             Message::Accept(vote) => {
                 let ballot = vote.ballot;
-                if !self.is_bound_by(ballot, fx) {
-                    self.write(Write::Vote(vote), fx);
+                if !self.has_promised_higher(ballot, fx) {
+                    self.persist(DiskWrite::Vote(vote), fx);
                     fx.send(from, Message::Accepted(ballot));
-                    self.give_way(ballot, fx);
+                    self.yield_to_ballot(ballot, fx);
                 }
             }
             Message::Promise(ballot, vote) => self.on_promise(from, ballot, vote, fx),
@@ -163,41 +170,44 @@ impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
         }
     }
 
-    /// Has it promised not to take part in this ballot?
-    fn is_bound_by(&self, ballot: Ballot, fx: &mut impl Effects<Self>) -> bool {
-        let is_bound = ballot < self.stable.promised;
-        if is_bound {
+    /// Returns whether the acceptor must reject `ballot` because it has promised a higher one.
+    fn has_promised_higher(&self, ballot: Ballot, fx: &mut impl Effects<Self>) -> bool {
+        let is_rejected = ballot < self.persistent.promised;
+        if is_rejected {
             fx.mark("vote_refused");
         }
-        is_bound
+        is_rejected
     }
 }
 
-/// The proposer.
+/// Proposer role.
 impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
-    /// Begins a ballot above all that it has heard of, if there is anything to vote for.
-    fn begin(&mut self, fx: &mut impl Effects<Self>) {
-        if self.stable.decided.is_some() || !self.has_value() {
+    /// Phase 1a: starts a ballot higher than any seen so far. Does nothing if there is no value to propose, or a value
+    /// is already chosen.
+    fn start_ballot(&mut self, fx: &mut impl Effects<Self>) {
+        if self.persistent.decided.is_some() || !self.has_value() {
             return;
         }
         fx.mark("ballot_begun");
         let ballot = Ballot {
-            round: self.stable.promised.round + 1,
-            by: fx.me(),
+            round: self.persistent.promised.round + 1,
+            proposer: fx.me(),
         };
-        self.begun += 1;
-        self.ballot = Some(Lead {
+        self.ballots_started += 1;
+        self.proposer = Some(ProposerState {
             ballot,
-            with: BTreeSet::new(),
-            highest: None,
+            responders: BTreeSet::new(),
+            highest_vote: None,
             value: None,
         });
-        // Before anybody hears of it: after a crash it would use the same number again.
-        self.write(Write::Promise(ballot), fx);
-        self.wait(fx);
+        // Persist before sending, or the process could reuse the ballot number after a crash.
+        self.persist(DiskWrite::Promise(ballot), fx);
+        self.arm_retry_timer(fx);
         fx.send(Group::All, Message::Prepare(ballot));
     }
 
+    /// Phase 2a: once a majority has promised, proposes the value of the highest reported vote, or else the local
+    /// value.
     fn on_promise(
         &mut self,
         from: NodeId,
@@ -206,90 +216,92 @@ impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
         fx: &mut impl Effects<Self>,
     ) {
         let own = self.proposal.clone();
-        let Some(lead) = &mut self.ballot else {
+        let Some(proposer) = &mut self.proposer else {
             return;
         };
-        if lead.ballot != ballot || lead.value.is_some() {
+        if proposer.ballot != ballot || proposer.value.is_some() {
             return;
         }
-        lead.with.insert(from);
-        lead.highest = lead.highest.take().max(vote);
-        if 2 * lead.with.len() <= fx.nodes() as usize {
+        proposer.responders.insert(from);
+        proposer.highest_vote = proposer.highest_vote.take().max(vote);
+        if 2 * proposer.responders.len() <= fx.nodes() as usize {
             return;
         }
-        let voted = lead.highest.take().map(|vote| vote.value);
+        let voted = proposer.highest_vote.take().map(|vote| vote.value);
         let value = match self.settings.bug {
             Some(Bug::IgnoresVotes) => own.or(voted),
             _ => voted.or(own),
         };
-        // Who only finishes what others began has voted itself, if nobody else has told it of a vote.
-        let value = value.or_else(|| self.stable.voted.clone().map(|vote| vote.value));
+        // A process without a proposal only starts a ballot after it has voted. Fall back to that vote if no acceptor
+        // reported one.
+        let value = value.or_else(|| self.persistent.last_vote.clone().map(|vote| vote.value));
         let Some(value) = value else { return };
-        lead.value = Some(value.clone());
-        lead.with.clear();
+        proposer.value = Some(value.clone());
+        proposer.responders.clear();
         fx.send(Group::All, Message::Accept(Vote { ballot, value }));
     }
 
+    /// Counts a vote. Once a majority has voted, the value is chosen, and the proposer announces it.
     fn on_accepted(&mut self, from: NodeId, ballot: Ballot, fx: &mut impl Effects<Self>) {
-        let Some(lead) = &mut self.ballot else {
+        let Some(proposer) = &mut self.proposer else {
             return;
         };
-        let (true, Some(value)) = (lead.ballot == ballot, &lead.value) else {
+        let (true, Some(value)) = (proposer.ballot == ballot, &proposer.value) else {
             return;
         };
-        lead.with.insert(from);
-        if 2 * lead.with.len() > fx.nodes() as usize {
+        proposer.responders.insert(from);
+        if 2 * proposer.responders.len() > fx.nodes() as usize {
             let value = value.clone();
-            self.ballot = None;
-            // It learns like everybody else, from its own message.
+            self.proposer = None;
+            // The broadcast includes the proposer, which learns the value like any other process.
             fx.send(Group::All, Message::Learn(value));
         }
     }
 
-    /// Another one leads a ballot that this process takes part in.
-    fn give_way(&mut self, ballot: Ballot, fx: &mut impl Effects<Self>) {
-        if ballot.by == fx.me() {
+    /// Yields to another proposer's ballot. If that preempts the local ballot, retries after a random backoff.
+    fn yield_to_ballot(&mut self, ballot: Ballot, fx: &mut impl Effects<Self>) {
+        if ballot.proposer == fx.me() {
             return;
         }
-        if self.ballot.take().is_none() {
-            return self.wait(fx);
+        if self.proposer.take().is_none() {
+            return self.arm_retry_timer(fx);
         }
         fx.mark("ballot_overtaken");
-        if self.settings.backoff == Span::ZERO {
-            return self.begin(fx);
+        if self.settings.backoff == SimDuration::ZERO {
+            return self.start_ballot(fx);
         }
-        let longest = self.grown(self.settings.backoff);
-        let span = drawn(longest, "backoff", fx);
-        fx.arm(Retry, span);
+        let max = self.exponential_backoff(self.settings.backoff);
+        let duration = random_duration(max, "backoff", fx);
+        fx.arm(RetryTimer, duration);
     }
 
-    /// Gives whoever leads now time to finish.
-    fn wait(&mut self, fx: &mut impl Effects<Self>) {
+    /// Arms the retry timer, which gives the current ballot time to complete.
+    fn arm_retry_timer(&mut self, fx: &mut impl Effects<Self>) {
         if self.has_value() {
             let timeout = self.settings.timeout;
-            let more = drawn(self.grown(timeout), "patience", fx);
-            fx.arm(Retry, timeout.saturating_add(more));
+            let jitter = random_duration(self.exponential_backoff(timeout), "patience", fx);
+            fx.arm(RetryTimer, timeout.saturating_add(jitter));
         }
     }
 
     const fn has_value(&self) -> bool {
-        self.proposal.is_some() || self.stable.voted.is_some()
+        self.proposal.is_some() || self.persistent.last_vote.is_some()
     }
 
-    fn grown(&self, span: Span) -> Span {
-        span.saturating_mul(1 << self.begun.min(DOUBLED_MAX))
+    fn exponential_backoff(&self, duration: SimDuration) -> SimDuration {
+        duration.saturating_mul(1 << self.ballots_started.min(MAX_BACKOFF_EXPONENT))
     }
 }
 
-/// The learner, and the disk.
+/// Learner role and persistence.
 impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
     fn learn(&mut self, from: NodeId, value: V, fx: &mut impl Effects<Self>) {
-        if self.stable.decided.is_some() {
+        if self.persistent.decided.is_some() {
             return;
         }
-        self.ballot = None;
-        self.write(Write::Decision(value.clone()), fx);
-        fx.disarm(Retry);
+        self.proposer = None;
+        self.persist(DiskWrite::Decision(value.clone()), fx);
+        fx.disarm(RetryTimer);
         // The sender may crash before all its messages arrive. Termination assumes a correct proposer,
         // so every proposer makes sure that all nodes learn the decision.
         if self.proposal.is_some() && from != fx.me() {
@@ -298,18 +310,22 @@ impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
         fx.indicate(Decide(value));
     }
 
-    /// Changes what is on the disk, and the same in memory.
-    fn write(&mut self, write: Write<V>, fx: &mut impl Effects<Self>) {
-        self.stable.apply(write.clone());
-        let is_kept = self.settings.bug != Some(Bug::KeepsVotesInMemory);
-        if is_kept || matches!(write, Write::Decision(_)) {
+    /// Applies a write to the in-memory state and persists it.
+    fn persist(&mut self, write: DiskWrite<V>, fx: &mut impl Effects<Self>) {
+        self.persistent.apply(write.clone());
+        let persists_votes = self.settings.bug != Some(Bug::KeepsVotesInMemory);
+        if persists_votes || matches!(write, DiskWrite::Decision(_)) {
             fx.persist(write);
         }
     }
 }
 
-/// A time up to `longest`, in microseconds.
-fn drawn<P: Protocol>(longest: Span, why: &'static str, fx: &mut impl Effects<P>) -> Span {
-    let range = u32::try_from(longest.as_nanos() / 1000).unwrap_or(u32::MAX);
-    Span::from_micros(u64::from(fx.pick(why, range.saturating_add(1))))
+/// Returns a random duration from zero to `max`, with microsecond resolution.
+fn random_duration<P: Protocol>(
+    max: SimDuration,
+    label: &'static str,
+    fx: &mut impl Effects<P>,
+) -> SimDuration {
+    let range = u32::try_from(max.as_nanos() / 1000).unwrap_or(u32::MAX);
+    SimDuration::from_micros(u64::from(fx.pick(label, range.saturating_add(1))))
 }

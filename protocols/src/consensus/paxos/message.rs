@@ -1,39 +1,40 @@
-//! Ballots and votes: what travels, and what is on the disk.
+//! Paxos messages, ballot numbers, votes and persistent state.
 
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-/// The number of a ballot. No two proposers have the same.
+/// A ballot number ("proposal number" in "Paxos made simple"). It includes the proposer's id, so no two proposers use
+/// the same one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Ballot {
-    /// Greater than that of all ballots that its proposer had heard of.
+    /// A counter that is higher than in any ballot the proposer has seen.
     pub round: u64,
-    /// Its proposer.
-    pub by: NodeId,
+    /// The proposer that started the ballot. Breaks ties between equal rounds.
+    pub proposer: NodeId,
 }
 
 impl Ballot {
-    /// Lower than all ballots.
+    /// A placeholder that is lower than every real ballot.
     pub const NONE: Ballot = Ballot {
         round: 0,
-        by: NodeId(0),
+        proposer: NodeId(0),
     };
 }
 
 impl fmt::Display for Ballot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.round, self.by)
+        write!(f, "{}/{}", self.round, self.proposer)
     }
 }
 
-/// A vote for a value in a ballot.
+/// A vote for a value in a ballot (an "accepted proposal" in "Paxos made simple").
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Vote<V> {
-    /// The ballot.
+    /// The ballot in which the vote is cast.
     pub ballot: Ballot,
-    /// The value.
+    /// The value proposed in that ballot.
     pub value: V,
 }
 
@@ -43,40 +44,44 @@ impl<V: fmt::Display> fmt::Display for Vote<V> {
     }
 }
 
-/// What processes say to each other.
+/// A message between Paxos processes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message<V> {
-    /// 1a: take part in no lower ballot any more.
+    /// Phase 1a: the proposer asks the acceptors to promise not to vote in any lower ballot.
     Prepare(Ballot),
-    /// 1b: promised; and this was my last vote.
+    /// Phase 1b: an acceptor makes the promise and reports its last vote, if any.
     Promise(Ballot, Option<Vote<V>>),
-    /// 2a: vote for this value.
+    /// Phase 2a: the proposer asks the acceptors to vote for a value.
     Accept(Vote<V>),
-    /// 2b: I did, in this ballot.
+    /// Phase 2b: an acceptor has voted in this ballot.
     Accepted(Ballot),
-    /// This is decided.
+    /// Announces the chosen value to the learners.
     Learn(V),
-    /// I was away: is anything decided?
+    /// Asks whether a value has been chosen. A process sends it after a restart.
     Ask,
 }
 
-/// No round is greater: nobody counts so far.
-const GREATEST: u64 = 1 << 62;
+/// Upper bound for the round in a valid message. No real run reaches it.
+const MAX_ROUND: u64 = 1 << 62;
 
 impl<V> Message<V> {
-    /// Could `from`, one of so many processes, have sent it? Nothing else is handled.
+    /// Returns whether process `from` in a cluster of `nodes` nodes could have sent this message. Processes drop
+    /// invalid messages.
     #[must_use]
-    pub fn is_possible(&self, from: NodeId, nodes: u32) -> bool {
-        let exists = |ballot: &Ballot| {
-            (1..=GREATEST).contains(&ballot.round) && ballot.by.0 < nodes && from.0 < nodes
+    pub fn is_valid(&self, from: NodeId, nodes: u32) -> bool {
+        let is_valid_ballot = |ballot: &Ballot| {
+            (1..=MAX_ROUND).contains(&ballot.round) && ballot.proposer.0 < nodes && from.0 < nodes
         };
         match self {
-            Message::Prepare(ballot) => exists(ballot) && ballot.by == from,
-            Message::Accept(vote) => exists(&vote.ballot) && vote.ballot.by == from,
+            Message::Prepare(ballot) => is_valid_ballot(ballot) && ballot.proposer == from,
+            Message::Accept(vote) => is_valid_ballot(&vote.ballot) && vote.ballot.proposer == from,
             Message::Promise(ballot, vote) => {
-                exists(ballot) && vote.as_ref().is_none_or(|vote| exists(&vote.ballot))
+                is_valid_ballot(ballot)
+                    && vote
+                        .as_ref()
+                        .is_none_or(|vote| is_valid_ballot(&vote.ballot))
             }
-            Message::Accepted(ballot) => exists(ballot),
+            Message::Accepted(ballot) => is_valid_ballot(ballot),
             Message::Learn(_) | Message::Ask => from.0 < nodes,
         }
     }
@@ -96,67 +101,67 @@ impl<V: fmt::Display> fmt::Display for Message<V> {
     }
 }
 
-/// The timer of a process: it has heard of no decision for too long.
+/// The timer that starts a new ballot if the process has not learned a decision in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Retry;
+pub struct RetryTimer;
 
-impl fmt::Display for Retry {
+impl fmt::Display for RetryTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("retry")
     }
 }
 
-/// What a process has on its disk, and the same in memory.
+/// The persistent state of a process: its acceptor state and the decision. The process also keeps a copy in memory.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Stable<V> {
-    /// It takes part in no lower ballot.
+pub struct PersistentState<V> {
+    /// The highest ballot promised (*nextBal* in "The part-time parliament"). The acceptor rejects lower ballots.
     pub promised: Ballot,
-    /// Its last vote.
-    pub voted: Option<Vote<V>>,
-    /// What was decided, if it knows.
+    /// The acceptor's last vote (*prevVote*).
+    pub last_vote: Option<Vote<V>>,
+    /// The chosen value, if the process has learned it.
     pub decided: Option<V>,
 }
 
-// Derived, it would ask for a default of the values.
-impl<V> Default for Stable<V> {
+// A derived impl would require `V: Default`.
+impl<V> Default for PersistentState<V> {
     fn default() -> Self {
-        Stable {
+        PersistentState {
             promised: Ballot::NONE,
-            voted: None,
+            last_vote: None,
             decided: None,
         }
     }
 }
 
-/// A write to the disk.
+/// An update to the persistent state.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Write<V> {
-    /// A promise.
+pub enum DiskWrite<V> {
+    /// Records a promise.
     Promise(Ballot),
-    /// A vote, which is a promise too.
+    /// Records a vote, which also counts as a promise for its ballot.
     Vote(Vote<V>),
-    /// The decision.
+    /// Records the chosen value.
     Decision(V),
 }
 
-impl<V: fmt::Display> fmt::Display for Write<V> {
+impl<V: fmt::Display> fmt::Display for DiskWrite<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Write::Promise(ballot) => write!(f, "promise {ballot}"),
-            Write::Vote(vote) => write!(f, "vote {vote}"),
-            Write::Decision(value) => write!(f, "decision {value}"),
+            DiskWrite::Promise(ballot) => write!(f, "promise {ballot}"),
+            DiskWrite::Vote(vote) => write!(f, "vote {vote}"),
+            DiskWrite::Decision(value) => write!(f, "decision {value}"),
         }
     }
 }
 
-impl<V: Payload> Disk for Stable<V> {
-    type Write = Write<V>;
+impl<V: Payload> Disk for PersistentState<V> {
+    type Write = DiskWrite<V>;
 
-    fn apply(&mut self, write: Write<V>) {
+    fn apply(&mut self, write: DiskWrite<V>) {
         match write {
-            Write::Promise(ballot) => self.promised = ballot,
-            Write::Vote(vote) => (self.promised, self.voted) = (vote.ballot, Some(vote)),
-            Write::Decision(value) => self.decided = Some(value),
+            DiskWrite::Promise(ballot) => self.promised = ballot,
+            DiskWrite::Vote(vote) => (self.promised, self.last_vote) = (vote.ballot, Some(vote)),
+            DiskWrite::Decision(value) => self.decided = Some(value),
         }
     }
 }

@@ -1,18 +1,27 @@
-//! Paxos, the synod: one decision, by ballots that majorities vote for.
+//! Single-decree Paxos (the Synod protocol): processes choose one value through numbered ballots and majority votes.
 //!
-//! Source: Lamport 1998 ("The part-time parliament", section 2) and 2001 ("Paxos made simple"). Needs perfect links, offers uniform
-//! consensus. Cost without failures and with one proposer: 5(n−1) messages; the proposer decides after four message delays, the
-//! others after five. Model: crash-recovery with stable storage, a majority up in the end.
-//! Where it fails: without a majority nobody decides. Proposers that outbid each other at once may do so for ever, so who is
-//! overtaken waits for a time that is drawn and grows. An acceptor that forgets its votes breaks agreement.
-//! Who neither proposes nor votes waits to be told: if whoever tells the decision crashes meanwhile, it may never hear of it. So all
-//! correct processes decide if all of them propose, as the book has it. A process that restarts before it has voted has forgotten its
-//! proposal, and has to propose again.
+//! Sources: Lamport 1998 ("The part-time parliament", section 2) and Lamport 2001 ("Paxos made simple").
 //!
-//! | file | what |
+//! * Requires perfect links. Provides uniform consensus.
+//! * Cost with one proposer and no failures: 5(n−1) messages. The proposer decides after four message delays, the other
+//!   processes after five.
+//! * Fault model: crash-recovery with stable storage. A majority must eventually stay up.
+//!
+//! # Limitations
+//!
+//! * No process decides without a majority.
+//! * Dueling proposers can preempt each other forever, so a preempted proposer uses randomized exponential backoff.
+//! * An acceptor that loses its votes can violate agreement.
+//! * A process that neither proposes nor votes only waits for `Learn`, and may never decide if the sender crashes.
+//!   Termination is therefore guaranteed if all correct processes propose, as Cachin, Guerraoui and Rodrigues assume.
+//! * A process that restarts before it has voted loses its proposal, and must propose again.
+//!
+//! # Modules
+//!
+//! | Module | Contents |
 //! | --- | --- |
-//! | `layer` | a process: proposer, acceptor and learner in one |
-//! | `message` | ballots, votes, what travels, and what is on the disk |
+//! | `layer` | the proposer, acceptor and learner roles |
+//! | `message` | messages, ballot numbers, votes and persistent state |
 
 mod layer;
 mod message;
@@ -20,4 +29,4 @@ mod message;
 mod tests;
 
 pub use layer::{Bug, Paxos, Settings};
-pub use message::{Ballot, Message, Retry, Stable, Vote, Write};
+pub use message::{Ballot, DiskWrite, Message, PersistentState, RetryTimer, Vote};

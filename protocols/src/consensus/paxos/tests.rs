@@ -1,155 +1,166 @@
-//! One process, event by event.
+//! Unit tests that drive a single Paxos process one event at a time.
 
 use alloc::vec::Vec;
 
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::rig::Rig;
+use sim_core::kernel::test_harness::TestHarness;
 
-use super::{Ballot, Message, Paxos, Retry, Settings, Stable, Vote, Write};
+use super::{Ballot, DiskWrite, Message, Paxos, PersistentState, RetryTimer, Settings, Vote};
 use crate::consensus::{Decide, Propose};
 
-type Member = Paxos<char, Perfect>;
+type Process = Paxos<char, Perfect>;
 
-const MS: Span = Span::from_millis(1);
+const MS: SimDuration = SimDuration::from_millis(1);
 
 const SETTINGS: Settings = Settings {
-    timeout: Span::from_millis(100),
-    backoff: Span::from_millis(10),
+    timeout: SimDuration::from_millis(100),
+    backoff: SimDuration::from_millis(10),
     bug: None,
 };
 
-const fn ballot(round: u64, by: u32) -> Ballot {
-    let by = NodeId(by);
-    Ballot { round, by }
+const fn ballot(round: u64, proposer: u32) -> Ballot {
+    let proposer = NodeId(proposer);
+    Ballot { round, proposer }
 }
 
-const fn vote(round: u64, by: u32, value: char) -> Vote<char> {
-    let ballot = ballot(round, by);
+const fn vote(round: u64, proposer: u32, value: char) -> Vote<char> {
+    let ballot = ballot(round, proposer);
     Vote { ballot, value }
 }
 
-/// Process 0 of 3. It always draws the shortest time.
-fn member() -> Rig<Member> {
-    let mut rig = Rig::new(Paxos::new(SETTINGS));
-    rig.choices(&[0; 16]).boot();
-    rig
+/// Boots process 0 of 3. Its random delays are always zero.
+fn process() -> TestHarness<Process> {
+    let mut harness = TestHarness::new(Paxos::new(SETTINGS));
+    harness.choices(&[0; 16]).boot();
+    harness
 }
 
-fn hear(rig: &mut Rig<Member>, from: u32, msg: Message<char>) -> Vec<Effect<Member>> {
+fn receive(
+    harness: &mut TestHarness<Process>,
+    from: u32,
+    msg: Message<char>,
+) -> Vec<Effect<Process>> {
     let from = NodeId(from);
-    rig.indication(Arrival { from, msg }).effects()
+    harness.indication(Arrival { from, msg }).effects()
 }
 
-fn send(to: impl Into<Group>, msg: Message<char>) -> Effect<Member> {
+fn send(to: impl Into<Group>, msg: Message<char>) -> Effect<Process> {
     let to = to.into();
     Effect::Request(Transmit { to, msg })
 }
 
-/// Its ballot is on the disk before anybody hears of it, so that it never uses the number twice.
+/// The proposer persists its ballot before it sends `Prepare`, so that it never reuses a ballot number.
 #[test]
-fn a_proposer_asks_for_promises_then_for_votes() {
-    let mut rig = member();
+fn proposer_runs_prepare_phase_then_accept_phase() {
+    let mut harness = process();
     let own = ballot(1, 0);
     assert_eq!(
-        rig.request(Propose('a')).effects(),
+        harness.request(Propose('a')).effects(),
         [
-            Effect::Persist(Write::Promise(own)),
-            Effect::Arm(Retry, MS.saturating_mul(100)),
+            Effect::Persist(DiskWrite::Promise(own)),
+            Effect::Arm(RetryTimer, MS.saturating_mul(100)),
             send(Group::All, Message::Prepare(own)),
         ]
     );
-    assert_eq!(hear(&mut rig, 1, Message::Promise(own, None)), []);
-    assert_eq!(hear(&mut rig, 1, Message::Promise(own, None)), []);
-    let asked = hear(&mut rig, 2, Message::Promise(own, None));
-    assert_eq!(asked, [send(Group::All, Message::Accept(vote(1, 0, 'a')))]);
-    assert_eq!(hear(&mut rig, 1, Message::Accepted(own)), []);
-    let chosen = hear(&mut rig, 2, Message::Accepted(own));
+    assert_eq!(receive(&mut harness, 1, Message::Promise(own, None)), []);
+    assert_eq!(receive(&mut harness, 1, Message::Promise(own, None)), []);
+    let accept = receive(&mut harness, 2, Message::Promise(own, None));
+    assert_eq!(accept, [send(Group::All, Message::Accept(vote(1, 0, 'a')))]);
+    assert_eq!(receive(&mut harness, 1, Message::Accepted(own)), []);
+    let chosen = receive(&mut harness, 2, Message::Accepted(own));
     assert_eq!(chosen, [send(Group::All, Message::Learn('a'))]);
-    let learned = hear(&mut rig, 0, Message::Learn('a'));
-    assert_eq!(learned[0], Effect::Persist(Write::Decision('a')));
+    let learned = receive(&mut harness, 0, Message::Learn('a'));
+    assert_eq!(learned[0], Effect::Persist(DiskWrite::Decision('a')));
     assert_eq!(learned[2], Effect::Indicate(Decide('a')));
-    assert_eq!(hear(&mut rig, 0, Message::Learn('a')), []);
+    assert_eq!(receive(&mut harness, 0, Message::Learn('a')), []);
 }
 
-/// What may have been chosen is chosen again, whatever the proposer wants itself.
+/// A value that may already have been chosen takes precedence over the proposer's own value.
 #[test]
-fn a_proposer_takes_over_the_vote_of_the_highest_ballot() {
-    let mut rig = member();
-    rig.request(Propose('a')).effects();
+fn proposer_adopts_value_of_highest_ballot() {
+    let mut harness = process();
+    harness.request(Propose('a')).effects();
     let own = ballot(1, 0);
-    let told = |round, by, value| Message::Promise(own, Some(vote(round, by, value)));
-    hear(&mut rig, 2, told(4, 1, 'c'));
-    let asked = hear(&mut rig, 1, told(3, 2, 'b'));
-    assert_eq!(asked, [send(Group::All, Message::Accept(vote(1, 0, 'c')))]);
+    let promise =
+        |round, proposer, value| Message::Promise(own, Some(vote(round, proposer, value)));
+    receive(&mut harness, 2, promise(4, 1, 'c'));
+    let accept = receive(&mut harness, 1, promise(3, 2, 'b'));
+    assert_eq!(accept, [send(Group::All, Message::Accept(vote(1, 0, 'c')))]);
 }
 
 #[test]
-fn an_acceptor_keeps_its_promises_and_writes_them_down_first() {
-    let mut rig = member();
+fn acceptor_persists_promises_and_rejects_lower_ballots() {
+    let mut harness = process();
     assert_eq!(
-        hear(&mut rig, 2, Message::Prepare(ballot(2, 2))),
+        receive(&mut harness, 2, Message::Prepare(ballot(2, 2))),
         [
-            Effect::Persist(Write::Promise(ballot(2, 2))),
+            Effect::Persist(DiskWrite::Promise(ballot(2, 2))),
             send(NodeId(2), Message::Promise(ballot(2, 2), None)),
         ]
     );
-    assert_eq!(hear(&mut rig, 1, Message::Prepare(ballot(2, 1))), []);
-    assert_eq!(hear(&mut rig, 1, Message::Accept(vote(1, 1, 'b'))), []);
-    assert_eq!(rig.marks(), ["vote_refused", "vote_refused"]);
-    let voted = hear(&mut rig, 2, Message::Accept(vote(2, 2, 'c')));
-    assert_eq!(voted[0], Effect::Persist(Write::Vote(vote(2, 2, 'c'))));
+    assert_eq!(receive(&mut harness, 1, Message::Prepare(ballot(2, 1))), []);
+    assert_eq!(
+        receive(&mut harness, 1, Message::Accept(vote(1, 1, 'b'))),
+        []
+    );
+    assert_eq!(harness.marks(), ["vote_refused", "vote_refused"]);
+    let voted = receive(&mut harness, 2, Message::Accept(vote(2, 2, 'c')));
+    assert_eq!(voted[0], Effect::Persist(DiskWrite::Vote(vote(2, 2, 'c'))));
     assert_eq!(voted[1], send(NodeId(2), Message::Accepted(ballot(2, 2))));
-    // If nobody tells it of a decision, it finishes the ballot itself.
-    assert_eq!(voted[2], Effect::Arm(Retry, MS.saturating_mul(100)));
+    // If the acceptor does not learn a decision in time, it starts a ballot itself.
+    assert_eq!(voted[2], Effect::Arm(RetryTimer, MS.saturating_mul(100)));
     let own = ballot(3, 0);
-    let begun = rig.timer(Retry).effects();
-    assert_eq!(begun[2], send(Group::All, Message::Prepare(own)));
-    let told = Message::Promise(ballot(3, 0), Some(vote(2, 2, 'c')));
-    hear(&mut rig, 0, told);
-    let asked = hear(&mut rig, 1, Message::Promise(own, None));
-    assert_eq!(asked, [send(Group::All, Message::Accept(vote(3, 0, 'c')))]);
+    let retry = harness.timer(RetryTimer).effects();
+    assert_eq!(retry[2], send(Group::All, Message::Prepare(own)));
+    let promise = Message::Promise(ballot(3, 0), Some(vote(2, 2, 'c')));
+    receive(&mut harness, 0, promise);
+    let accept = receive(&mut harness, 1, Message::Promise(own, None));
+    assert_eq!(accept, [send(Group::All, Message::Accept(vote(3, 0, 'c')))]);
 }
 
 #[test]
-fn who_is_overtaken_backs_off() {
-    let mut rig = member();
-    rig.request(Propose('a')).effects();
-    let effects = hear(&mut rig, 1, Message::Prepare(ballot(1, 1)));
-    assert_eq!(effects.last(), Some(&Effect::Arm(Retry, Span::ZERO)));
-    assert_eq!(rig.marks(), ["ballot_begun", "ballot_overtaken"]);
-    let late = hear(&mut rig, 2, Message::Promise(ballot(1, 0), None));
+fn preempted_proposer_backs_off() {
+    let mut harness = process();
+    harness.request(Propose('a')).effects();
+    let effects = receive(&mut harness, 1, Message::Prepare(ballot(1, 1)));
+    assert_eq!(
+        effects.last(),
+        Some(&Effect::Arm(RetryTimer, SimDuration::ZERO))
+    );
+    assert_eq!(harness.marks(), ["ballot_begun", "ballot_overtaken"]);
+    let late = receive(&mut harness, 2, Message::Promise(ballot(1, 0), None));
     assert_eq!(late, []);
 }
 
 #[test]
-fn who_recovers_says_what_was_decided_or_asks() {
-    let mut disk = Stable::<char>::default();
+fn restarted_process_announces_or_queries_decision() {
+    let mut disk = PersistentState::<char>::default();
     let boot = |disk| Boot {
         disk,
         incarnation: 1,
     };
-    let mut rig = Rig::new(Member::new(SETTINGS));
-    let asks = rig.boot_with(boot(disk.clone())).effects();
-    assert_eq!(asks, [send(Group::Others, Message::Ask)]);
-    disk.apply(Write::Decision('a'));
-    let mut rig = Rig::new(Member::new(SETTINGS));
-    let says = rig.boot_with(boot(disk)).effects();
-    let tells = send(Group::Others, Message::Learn('a'));
-    assert_eq!(says, [Effect::Indicate(Decide('a')), tells]);
-    let answer = hear(&mut rig, 2, Message::Ask);
-    assert_eq!(answer, [send(NodeId(2), Message::Learn('a'))]);
+    let mut harness = TestHarness::new(Process::new(SETTINGS));
+    let query = harness.boot_with(boot(disk.clone())).effects();
+    assert_eq!(query, [send(Group::Others, Message::Ask)]);
+    disk.apply(DiskWrite::Decision('a'));
+    let mut harness = TestHarness::new(Process::new(SETTINGS));
+    let effects = harness.boot_with(boot(disk)).effects();
+    let learn = send(Group::Others, Message::Learn('a'));
+    assert_eq!(effects, [Effect::Indicate(Decide('a')), learn]);
+    let response = receive(&mut harness, 2, Message::Ask);
+    assert_eq!(response, [send(NodeId(2), Message::Learn('a'))]);
 }
 
 #[test]
-fn refuses_what_nobody_sends() {
-    let mut rig = member();
+fn drops_invalid_messages() {
+    let mut harness = process();
     for msg in [
         Message::Prepare(ballot(0, 1)),
         Message::Prepare(ballot(1, 2)),
         Message::Accept(vote(u64::MAX, 1, 'a')),
         Message::Accepted(ballot(1, 3)),
     ] {
-        assert_eq!(hear(&mut rig, 1, msg), []);
-        assert_eq!(rig.marks(), ["paxos_message_refused"]);
+        assert_eq!(receive(&mut harness, 1, msg), []);
+        assert_eq!(harness.marks(), ["paxos_message_refused"]);
     }
 }

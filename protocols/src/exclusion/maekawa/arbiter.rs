@@ -1,4 +1,5 @@
-//! What a process does for those in whose quorum it is: it lets one of them enter at a time.
+//! The arbiter role. A process arbitrates among the processes whose quorums contain it, and locks for one request at a
+//! time.
 
 use alloc::collections::BTreeSet;
 
@@ -7,21 +8,21 @@ use sim_core::kernel::prelude::*;
 use super::{Bug, Maekawa, Message};
 use crate::clock::LamportTime;
 
-/// An arbiter.
+/// The state of an arbiter.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Arbiter {
     bug: Option<Bug>,
     lock: Option<Lock>,
-    /// The other requests; the oldest is the next.
+    /// The waiting queue, ordered by timestamp. The oldest request is served next.
     waiting: BTreeSet<LamportTime>,
 }
 
-/// For whom it is locked.
+/// The request for which the arbiter is locked (the paper's *locking request*).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Lock {
     request: LamportTime,
-    /// It has been asked to give the lock back.
-    is_inquired: bool,
+    /// Whether the arbiter has sent `Inquire` for this request.
+    inquire_sent: bool,
 }
 
 impl Arbiter {
@@ -40,23 +41,24 @@ impl Arbiter {
             return self.lock_next(fx);
         };
         if request > lock.request || next.is_some_and(|next| request > next) {
-            return fx.send(request.by, Message::Failed);
+            return fx.send(request.node, Message::Failed);
         }
-        // Who was next has not been told that it has to wait if it is older than who has the lock.
-        if let Some(overtaken) = next.filter(|next| *next < lock.request)
+        // The new request displaces the head of the queue. If that request is older than the locking request, its
+        // sender has not received `Failed` yet (Sanders 1987).
+        if let Some(displaced) = next.filter(|next| *next < lock.request)
             && self.bug != Some(Bug::HidesOvertaking)
         {
-            fx.send(overtaken.by, Message::Failed);
+            fx.send(displaced.node, Message::Failed);
         }
-        if !lock.is_inquired && self.bug != Some(Bug::NeverInquires) {
-            lock.is_inquired = true;
-            fx.send(lock.request.by, Message::Inquire(lock.request));
+        if !lock.inquire_sent && self.bug != Some(Bug::NeverInquires) {
+            lock.inquire_sent = true;
+            fx.send(lock.request.node, Message::Inquire(lock.request));
         }
     }
 
-    /// False if it is not locked for `from`.
+    /// Requeues the locking request and locks for the oldest one. Returns `false` if `from` does not hold the lock.
     pub(super) fn on_relinquish(&mut self, from: NodeId, fx: &mut impl Effects<Maekawa>) -> bool {
-        let lock = self.lock.take_if(|lock| lock.request.by == from);
+        let lock = self.lock.take_if(|lock| lock.request.node == from);
         if let Some(lock) = lock {
             self.waiting.insert(lock.request);
             self.lock_next(fx);
@@ -64,9 +66,9 @@ impl Arbiter {
         lock.is_some()
     }
 
-    /// False if it is not locked for `from`.
+    /// Unlocks, and locks for the oldest waiting request. Returns `false` if `from` does not hold the lock.
     pub(super) fn on_release(&mut self, from: NodeId, fx: &mut impl Effects<Maekawa>) -> bool {
-        let lock = self.lock.take_if(|lock| lock.request.by == from);
+        let lock = self.lock.take_if(|lock| lock.request.node == from);
         if lock.is_some() {
             self.lock_next(fx);
         }
@@ -75,12 +77,12 @@ impl Arbiter {
 
     fn lock_next(&mut self, fx: &mut impl Effects<Maekawa>) {
         if let Some(request) = self.waiting.pop_first() {
-            let is_inquired = false;
+            let inquire_sent = false;
             self.lock = Some(Lock {
                 request,
-                is_inquired,
+                inquire_sent,
             });
-            fx.send(request.by, Message::Locked);
+            fx.send(request.node, Message::Locked);
         }
     }
 }

@@ -1,58 +1,66 @@
-//! Mutual exclusion by leave of a quorum, of which any two have a process in common.
+//! Maekawa's mutual exclusion algorithm: a process enters once it has locked every member of its quorum. Any two
+//! quorums intersect.
 //!
-//! Source: Maekawa 1985, with the correction of Sanders 1987. Needs FIFO links, offers mutual exclusion (ME1, ME2). Cost: 3(K−1) messages
-//! an entry without contention, up to 5(K−1) with it, for quorums of K processes; here K is 2√N − 1. 2 steps to enter, and 2 from
-//! an exit to the next entry. Model: crash-stop. Nobody enters any more who has a process in its quorum that is down, but
-//! others do. Where it fails: see [`Bug`]. Those who wait for different arbiters enter in any order: ME3 is not promised.
+//! Source: Maekawa 1985, with the correction by Sanders 1987.
+//!
+//! * Requires FIFO links. Provides mutual exclusion with safety (ME1) and liveness (ME2). Ordering (ME3) is not
+//!   guaranteed, because processes that wait for different arbiters can enter in any order.
+//! * Cost for quorums of size K (here 2√N − 1): 3(K−1) messages per entry without contention, and up to 5(K−1) with
+//!   contention. Entering takes 2 message delays. The synchronization delay, from an exit to the next entry, is also 2.
+//! * Fault model: crash-stop. A crash blocks the processes whose quorums contain the crashed process, but the others
+//!   can still enter.
+//!
+//! See [`Bug`] for two variants that can deadlock.
 
 mod arbiter;
-mod candidate;
 mod quorum;
+mod requester;
 #[cfg(test)]
 mod tests;
 
 use core::fmt;
 
-use abstractions::exclusion::{Demand, Exclusion};
+use abstractions::exclusion::{Exclusion, ExclusionRequest};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use crate::clock::{Clock, Lamport, LamportTime};
+use crate::clock::{Clock, LamportClock, LamportTime};
 use arbiter::Arbiter;
-use candidate::Candidate;
+use requester::Requester;
 
-/// A mistake that an arbiter can be told to make.
+/// A deliberate bug in the arbiter, named after the faulty behavior.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Bug {
-    /// It never asks for its leave back. Processes that each have the leave of some arbiters wait for each other for ever.
+    /// The arbiter never sends `Inquire`. Processes that each hold some of the locks can then deadlock.
     NeverInquires,
-    /// It tells a process that it has to wait only when that asks, and not when an older request overtakes it, as Maekawa 1985 has
-    /// it. So that process keeps the leave that others need, and thinks that its turn is next (Sanders 1987).
+    /// The arbiter sends `Failed` only when a request arrives, and not when an older request later displaces it, as in
+    /// Maekawa 1985. The displaced process keeps locks that others need, which can cause a deadlock (Sanders 1987).
     HidesOvertaking,
 }
 
-/// What the layer puts on the wire.
+/// A message between a requester and an arbiter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message {
-    /// To an arbiter: I want to enter, since this time.
+    /// A requester asks for the arbiter's lock. The timestamp is the priority of the request.
     Request(LamportTime),
-    /// From an arbiter: I am locked for you.
+    /// The arbiter is now locked for the requester.
     Locked,
-    /// From an arbiter: somebody is before you.
+    /// The arbiter has an older request, so the requester must wait.
     Failed,
-    /// From an arbiter: somebody else should have been first. Can you still enter with this request?
+    /// The arbiter has received an older request, and asks whether the lock holder with this timestamp has locked its
+    /// whole quorum.
     Inquire(LamportTime),
-    /// To an arbiter: not yet, so let the other one go first.
+    /// The requester cannot enter yet, and returns the lock in response to `Inquire`.
     Relinquish,
-    /// To an arbiter: I have left.
+    /// The requester has exited the critical section.
     Release,
 }
 
 impl fmt::Display for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Message::Request(since) => write!(f, "Request @{since}"),
-            Message::Inquire(since) => write!(f, "Inquire @{since}"),
+            Message::Request(timestamp) => write!(f, "Request @{timestamp}"),
+            Message::Inquire(timestamp) => write!(f, "Inquire @{timestamp}"),
             Message::Locked | Message::Failed | Message::Relinquish | Message::Release => {
                 fmt::Debug::fmt(self, f)
             }
@@ -60,23 +68,25 @@ impl fmt::Display for Message {
     }
 }
 
-/// One process: it wants to enter now and then, and is an arbiter of others.
+/// A process in Maekawa's algorithm. It acts as both a requester and an arbiter.
 ///
-/// Marks `lock_relinquished` when it gives back the leave of an arbiter, and `exclusion_message_refused` for what makes no sense.
+/// Marks:
+/// * `lock_relinquished`: the process returned a lock to an arbiter.
+/// * `exclusion_message_refused`: the process dropped an unexpected message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Maekawa {
-    clock: Lamport,
-    candidate: Candidate,
+    clock: LamportClock,
+    requester: Requester,
     arbiter: Arbiter,
 }
 
 impl Maekawa {
-    /// A process that is outside.
+    /// Creates a process outside the critical section.
     #[must_use]
     pub const fn new(bug: Option<Bug>) -> Self {
         Maekawa {
-            clock: Lamport::new(),
-            candidate: Candidate::new(),
+            clock: LamportClock::new(),
+            requester: Requester::new(),
             arbiter: Arbiter::new(bug),
         }
     }
@@ -91,16 +101,16 @@ impl Protocol for Maekawa {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Demand::Enter) => {
-                if self.candidate.is_outside() {
+            Event::Request(ExclusionRequest::Enter) => {
+                if self.requester.is_idle() {
                     let me = fx.me();
-                    let since = self.clock.tick(me, || fx.now());
-                    self.candidate.enter(since, fx);
+                    let timestamp = self.clock.tick(me, || fx.now());
+                    self.requester.enter(timestamp, fx);
                 }
             }
-            Event::Request(Demand::Exit) => self.candidate.exit(fx),
+            Event::Request(ExclusionRequest::Exit) => self.requester.exit(fx),
             Event::Indication(Arrival { from, msg }) => {
-                if !self.take(from, msg, fx) {
+                if !self.on_message(from, msg, fx) {
                     fx.mark("exclusion_message_refused");
                 }
             }
@@ -110,24 +120,24 @@ impl Protocol for Maekawa {
 }
 
 impl Maekawa {
-    /// False if the message makes no sense.
-    fn take(&mut self, from: NodeId, msg: Message, fx: &mut impl Effects<Self>) -> bool {
+    /// Dispatches a message to the requester or the arbiter. Returns `false` if the message is invalid or unexpected.
+    fn on_message(&mut self, from: NodeId, msg: Message, fx: &mut impl Effects<Self>) -> bool {
         match msg {
-            Message::Request(since) => {
-                if since.by != from {
+            Message::Request(timestamp) => {
+                if timestamp.node != from {
                     return false;
                 }
                 let me = fx.me();
-                self.clock.receive(me, &since, || fx.now());
-                self.arbiter.on_request(since, fx);
+                self.clock.receive(me, &timestamp, || fx.now());
+                self.arbiter.on_request(timestamp, fx);
                 true
             }
             Message::Relinquish => self.arbiter.on_relinquish(from, fx),
             Message::Release => self.arbiter.on_release(from, fx),
-            Message::Locked => self.candidate.on_locked(from, fx),
-            Message::Failed => self.candidate.on_failed(from, fx),
-            Message::Inquire(since) => {
-                self.candidate.on_inquire(from, since, fx);
+            Message::Locked => self.requester.on_locked(from, fx),
+            Message::Failed => self.requester.on_failed(from, fx),
+            Message::Inquire(timestamp) => {
+                self.requester.on_inquire(from, timestamp, fx);
                 true
             }
         }

@@ -1,37 +1,43 @@
-//! Quorums on a grid (Maekawa 1985, 6): the row and the column of a process.
+//! Grid quorums (Maekawa 1985, section 6): the quorum of a process consists of its row and its column.
 
 use alloc::vec::Vec;
 
 use sim_core::kernel::id::NodeId;
 
-/// The quorum of `me` among so many processes, itself included, in ascending order.
+/// Returns the quorum of `me` in a cluster of `nodes` nodes, in ascending order. The quorum includes `me`.
 ///
-/// The processes fill a square row by row. Only the last row may have gaps: of two processes at least one stands in a whole row, or
-/// both in the last one, so that their quorums have a process in common.
+/// The processes fill a square grid row by row, so only the last row can have gaps. Any two quorums intersect: either
+/// one of the two processes is in a full row, or both are in the last row.
 pub(super) fn quorum(me: NodeId, nodes: u32) -> Vec<NodeId> {
     let width = (1..nodes)
         .find(|width| width * width >= nodes)
         .unwrap_or(nodes.max(1));
-    let place = |node: u32| (node / width, node % width);
-    let (row, column) = place(me.0);
-    let is_in = |node: &u32| place(*node).0 == row || place(*node).1 == column;
-    (0..nodes).filter(is_in).map(NodeId).collect()
+    let cell = |node: u32| (node / width, node % width);
+    let (row, column) = cell(me.0);
+    let is_in_quorum = |node: &u32| cell(*node).0 == row || cell(*node).1 == column;
+    (0..nodes).filter(is_in_quorum).map(NodeId).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// Those of a square have 2√N − 1 members.
+    /// In a full square grid, each quorum has 2√N − 1 members.
     #[test]
-    fn any_two_have_a_process_in_common() {
+    fn any_two_quorums_intersect() {
         for nodes in 1..60 {
             let all: Vec<Vec<NodeId>> = (0..nodes).map(|me| quorum(NodeId(me), nodes)).collect();
             for (me, own) in (0..).map(NodeId).zip(&all) {
-                assert!(own.contains(&me), "{me} of {nodes}");
+                assert!(
+                    own.contains(&me),
+                    "the quorum of {me} does not contain it with {nodes} nodes"
+                );
                 for other in &all {
                     let common = own.iter().any(|node| other.contains(node));
-                    assert!(common, "{own:?} and {other:?} of {nodes}");
+                    assert!(
+                        common,
+                        "{own:?} and {other:?} are disjoint with {nodes} nodes"
+                    );
                 }
             }
         }

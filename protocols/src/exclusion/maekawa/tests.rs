@@ -1,21 +1,21 @@
 use alloc::vec::Vec;
 
-use sim_core::kernel::rig::Rig;
+use sim_core::kernel::test_harness::TestHarness;
 
 use super::*;
 
 type Fx = Effect<Maekawa>;
 
-/// Process `me` of 4: the quorum of process 0 is 0, 1 and 2.
-fn rig(me: u32, bug: Option<Bug>) -> Rig<Maekawa> {
-    let mut rig = Rig::new(Maekawa::new(bug));
-    rig.as_node(NodeId(me), 4).boot();
-    rig
+/// Boots process `me` of 4. The quorum of process 0 is {0, 1, 2}.
+fn process(me: u32, bug: Option<Bug>) -> TestHarness<Maekawa> {
+    let mut harness = TestHarness::new(Maekawa::new(bug));
+    harness.as_node(NodeId(me), 4).boot();
+    harness
 }
 
-fn hear(rig: &mut Rig<Maekawa>, from: u32, msg: Message) -> Vec<Fx> {
+fn receive(harness: &mut TestHarness<Maekawa>, from: u32, msg: Message) -> Vec<Fx> {
     let from = NodeId(from);
-    rig.indication(Arrival { from, msg }).effects()
+    harness.indication(Arrival { from, msg }).effects()
 }
 
 fn send(to: u32, msg: Message) -> Fx {
@@ -23,77 +23,113 @@ fn send(to: u32, msg: Message) -> Fx {
     Effect::Request(Transmit { to, msg })
 }
 
-fn time(count: u64, by: u32) -> LamportTime {
-    let by = NodeId(by);
-    LamportTime { count, by }
+fn time(count: u64, node: u32) -> LamportTime {
+    let node = NodeId(node);
+    LamportTime { count, node }
 }
 
 use Message::{Failed, Inquire, Locked, Release, Relinquish, Request};
 
 #[test]
-fn enters_when_its_whole_quorum_is_locked() {
-    let mut rig = rig(0, None);
+fn enters_when_entire_quorum_is_locked() {
+    let mut harness = process(0, None);
     let own = Request(time(1, 0));
-    let asked = rig.request(Demand::Enter).effects();
-    assert_eq!(asked, [send(0, own), send(1, own), send(2, own)]);
-    assert_eq!(rig.request(Demand::Enter).effects(), [], "it has asked");
-    assert_eq!(hear(&mut rig, 0, Locked), []);
-    assert_eq!(hear(&mut rig, 2, Locked), []);
-    let entered = [Effect::Indicate(crate::exclusion::Notice::Entered)];
-    assert_eq!(hear(&mut rig, 1, Locked), entered);
-    assert_eq!(hear(&mut rig, 1, Inquire(time(1, 0))), [], "too late");
-    let left = rig.request(Demand::Exit).effects();
+    let requests = harness.request(ExclusionRequest::Enter).effects();
+    assert_eq!(requests, [send(0, own), send(1, own), send(2, own)]);
     assert_eq!(
-        left[1..],
+        harness.request(ExclusionRequest::Enter).effects(),
+        [],
+        "a request is already pending"
+    );
+    assert_eq!(receive(&mut harness, 0, Locked), []);
+    assert_eq!(receive(&mut harness, 2, Locked), []);
+    let entered = [Effect::Indicate(
+        crate::exclusion::ExclusionIndication::Entered,
+    )];
+    assert_eq!(receive(&mut harness, 1, Locked), entered);
+    assert_eq!(
+        receive(&mut harness, 1, Inquire(time(1, 0))),
+        [],
+        "the process has already entered"
+    );
+    let exited = harness.request(ExclusionRequest::Exit).effects();
+    assert_eq!(
+        exited[1..],
         [send(0, Release), send(1, Release), send(2, Release)]
     );
 }
 
-/// It gives a lock back only once it knows that it cannot enter: then at once, and all that it was asked for.
+/// A requester defers an `Inquire` until it receives `Failed`. After that, it relinquishes each inquired lock
+/// immediately.
 #[test]
-fn relinquishes_when_somebody_else_is_first() {
-    let mut rig = rig(0, None);
-    rig.request(Demand::Enter).effects();
-    hear(&mut rig, 0, Locked);
-    hear(&mut rig, 1, Locked);
-    assert_eq!(hear(&mut rig, 1, Inquire(time(1, 0))), [], "it may enter");
-    assert_eq!(hear(&mut rig, 2, Failed), [send(1, Relinquish)]);
-    let again = hear(&mut rig, 0, Inquire(time(1, 0)));
+fn relinquishes_inquired_locks_after_failed() {
+    let mut harness = process(0, None);
+    harness.request(ExclusionRequest::Enter).effects();
+    receive(&mut harness, 0, Locked);
+    receive(&mut harness, 1, Locked);
+    assert_eq!(
+        receive(&mut harness, 1, Inquire(time(1, 0))),
+        [],
+        "the request can still succeed"
+    );
+    assert_eq!(receive(&mut harness, 2, Failed), [send(1, Relinquish)]);
+    let again = receive(&mut harness, 0, Inquire(time(1, 0)));
     assert_eq!(again, [send(0, Relinquish)]);
-    assert_eq!(rig.marks(), ["lock_relinquished", "lock_relinquished"]);
+    assert_eq!(harness.marks(), ["lock_relinquished", "lock_relinquished"]);
 }
 
-/// An older request asks for the lock, and overtakes who was next.
+/// An older request triggers an `Inquire` to the lock holder, and displaces the head of the queue.
 #[test]
-fn an_arbiter_prefers_the_oldest() {
-    let three = |bug| {
-        let mut rig = rig(0, bug);
-        assert_eq!(hear(&mut rig, 1, Request(time(5, 1))), [send(1, Locked)]);
-        assert_eq!(hear(&mut rig, 2, Request(time(6, 2))), [send(2, Failed)]);
-        let inquired = hear(&mut rig, 3, Request(time(4, 3)));
-        let overtook = hear(&mut rig, 0, Request(time(3, 0)));
-        (rig, inquired, overtook)
+fn arbiter_prefers_oldest_request() {
+    let run_requests = |bug| {
+        let mut harness = process(0, bug);
+        assert_eq!(
+            receive(&mut harness, 1, Request(time(5, 1))),
+            [send(1, Locked)]
+        );
+        assert_eq!(
+            receive(&mut harness, 2, Request(time(6, 2))),
+            [send(2, Failed)]
+        );
+        let inquired = receive(&mut harness, 3, Request(time(4, 3)));
+        let displaced = receive(&mut harness, 0, Request(time(3, 0)));
+        (harness, inquired, displaced)
     };
-    let (mut rig, inquired, overtook) = three(None);
+    let (mut harness, inquired, displaced) = run_requests(None);
     assert_eq!(inquired, [send(1, Inquire(time(5, 1)))]);
-    assert_eq!(overtook, [send(3, Failed)], "it has inquired already");
-    assert_eq!(hear(&mut rig, 3, Release), [], "it has no lock");
-    assert_eq!(rig.marks(), ["exclusion_message_refused"]);
-    assert_eq!(hear(&mut rig, 1, Relinquish), [send(0, Locked)]);
+    assert_eq!(
+        displaced,
+        [send(3, Failed)],
+        "the arbiter sends only one Inquire"
+    );
+    assert_eq!(
+        receive(&mut harness, 3, Release),
+        [],
+        "process 3 does not hold the lock"
+    );
+    assert_eq!(harness.marks(), ["exclusion_message_refused"]);
+    assert_eq!(receive(&mut harness, 1, Relinquish), [send(0, Locked)]);
     for (last, next) in [(0, 3), (3, 1), (1, 2)] {
-        assert_eq!(hear(&mut rig, last, Release), [send(next, Locked)]);
+        assert_eq!(receive(&mut harness, last, Release), [send(next, Locked)]);
     }
-    let (_, inquired, overtook) = three(Some(Bug::NeverInquires));
-    assert_eq!((inquired, overtook), (Vec::new(), [send(3, Failed)].into()));
-    let (_, inquired, overtook) = three(Some(Bug::HidesOvertaking));
-    assert_eq!((inquired.len(), overtook), (1, Vec::new()));
+    let (_, inquired, displaced) = run_requests(Some(Bug::NeverInquires));
+    assert_eq!(
+        (inquired, displaced),
+        (Vec::new(), [send(3, Failed)].into())
+    );
+    let (_, inquired, displaced) = run_requests(Some(Bug::HidesOvertaking));
+    assert_eq!((inquired.len(), displaced), (1, Vec::new()));
 }
 
 #[test]
-fn nobody_speaks_for_another() {
-    let mut rig = rig(0, None);
-    assert_eq!(hear(&mut rig, 1, Request(time(5, 2))), []);
-    assert_eq!(hear(&mut rig, 1, Locked), [], "it has not asked");
-    assert_eq!(hear(&mut rig, 1, Failed), []);
-    assert_eq!(rig.marks().len(), 3);
+fn drops_spoofed_and_unexpected_messages() {
+    let mut harness = process(0, None);
+    assert_eq!(receive(&mut harness, 1, Request(time(5, 2))), []);
+    assert_eq!(
+        receive(&mut harness, 1, Locked),
+        [],
+        "no request is pending"
+    );
+    assert_eq!(receive(&mut harness, 1, Failed), []);
+    assert_eq!(harness.marks().len(), 3);
 }

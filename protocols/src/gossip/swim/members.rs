@@ -1,32 +1,33 @@
-//! What one member knows of the others. Members that are alive in their first incarnation take no memory.
+//! The local membership list. Members that are still in their initial state take no memory.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use sim_core::kernel::id::NodeId;
 
-use super::message::{Incarnation, MemberRecord, MemberState, Update};
+use super::message::{Incarnation, MemberRecord, MemberState, MembershipUpdate};
 
-/// The records of all members that are not as they were at the start: alive, in their first incarnation, or not there yet.
+/// A sparse membership list. It stores records only for members whose state has changed. Initially, founders are alive
+/// in their first incarnation and all other nodes have not joined.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Members {
+pub(super) struct MembershipList {
     records: BTreeMap<NodeId, MemberRecord>,
     failed: BTreeSet<NodeId>,
     left: BTreeSet<NodeId>,
 }
 
-impl Members {
+impl MembershipList {
     pub(super) const fn new() -> Self {
-        Members {
+        MembershipList {
             records: BTreeMap::new(),
             failed: BTreeSet::new(),
             left: BTreeSet::new(),
         }
     }
 
-    /// What is known of a member, who may have been a founder. Who was none has left, as long as nothing is heard of it.
-    pub(super) fn of(&self, member: NodeId, is_founder: bool) -> MemberRecord {
-        let at_first = || MemberRecord {
+    /// Returns the record of a member. Without a stored record, a founder is `Alive` and any other node is `Left`.
+    pub(super) fn record(&self, member: NodeId, is_founder: bool) -> MemberRecord {
+        let initial = || MemberRecord {
             incarnation: Incarnation::default(),
             state: match is_founder {
                 true => MemberState::Alive,
@@ -34,38 +35,48 @@ impl Members {
             },
         };
         let known = self.records.get(&member).copied();
-        known.unwrap_or_else(at_first)
+        known.unwrap_or_else(initial)
     }
 
-    /// Applies an update if it is newer than what is known; then gives what was known before. Who has failed cannot leave any more.
-    pub(super) fn learn(&mut self, update: Update, is_founder: bool) -> Option<MemberRecord> {
-        let Update { member, record, .. } = update;
-        let before = self.of(member, is_founder);
-        let is_over =
+    /// Applies an update if it overrides the current record, and returns the previous record. Returns `None` if the
+    /// update is stale.
+    ///
+    /// `Confirm` is final within an incarnation, so `Left` does not override it.
+    pub(super) fn apply(
+        &mut self,
+        update: MembershipUpdate,
+        is_founder: bool,
+    ) -> Option<MemberRecord> {
+        let MembershipUpdate { member, record, .. } = update;
+        let before = self.record(member, is_founder);
+        let is_final =
             before.state == MemberState::Confirm && record.incarnation == before.incarnation;
-        if record <= before || is_over {
+        if record <= before || is_final {
             return None;
         }
         self.records.insert(member, record);
-        for (state, all) in [
+        for (state, set) in [
             (MemberState::Confirm, &mut self.failed),
             (MemberState::Left, &mut self.left),
         ] {
             if record.state == state {
-                all.insert(member);
+                set.insert(member);
             } else {
-                all.remove(&member);
+                set.remove(&member);
             }
         }
         Some(before)
     }
 
-    /// All that is known of those who are not as they were at the start, as said `by` one who knows it.
-    pub(super) fn news(&self, by: NodeId) -> impl Iterator<Item = Update> + '_ {
-        let update = move |(member, record): (&NodeId, &MemberRecord)| Update {
+    /// Returns an update for every stored record, with `reporter` as its source.
+    pub(super) fn all_updates(
+        &self,
+        reporter: NodeId,
+    ) -> impl Iterator<Item = MembershipUpdate> + '_ {
+        let update = move |(member, record): (&NodeId, &MemberRecord)| MembershipUpdate {
             member: *member,
             record: *record,
-            by,
+            reporter,
         };
         self.records.iter().map(update)
     }
@@ -74,8 +85,9 @@ impl Members {
         &self.failed
     }
 
-    /// The members that cannot be picked: those that have failed or left, those of the `newcomers` that have not joined, and `others`.
-    pub(super) fn but(&self, others: &[NodeId], newcomers: &[NodeId]) -> Excluded {
+    /// Returns the nodes to exclude from random selection: members that failed or left, `newcomers` that have not
+    /// joined, and `others`.
+    pub(super) fn excluded(&self, others: &[NodeId], newcomers: &[NodeId]) -> Excluded {
         let is_unknown = |member: &&NodeId| !self.records.contains_key(member);
         let missing = newcomers.iter().filter(is_unknown);
         let gone = self.failed.iter().chain(&self.left).chain(missing);
@@ -86,20 +98,20 @@ impl Members {
     }
 }
 
-/// Members that cannot be picked, in order.
+/// A sorted list of nodes that are excluded from random selection.
 #[derive(Clone, Debug)]
 pub(super) struct Excluded(Vec<NodeId>);
 
 impl Excluded {
-    /// How many of so many members can be picked.
-    pub(super) fn left(&self, nodes: u32) -> u32 {
+    /// Returns the number of eligible nodes in a group of size `nodes`.
+    pub(super) fn eligible_count(&self, nodes: u32) -> u32 {
         let excluded = u32::try_from(self.0.len()).unwrap_or(u32::MAX);
         nodes.saturating_sub(excluded)
     }
 
-    /// The member at this place among those that can be picked; it cannot be picked again.
-    pub(super) fn take(&mut self, place: u32) -> NodeId {
-        let mut node = place;
+    /// Returns the eligible node at `index` and excludes it from further selection.
+    pub(super) fn take(&mut self, index: u32) -> NodeId {
+        let mut node = index;
         let mut before = 0;
         for excluded in &self.0 {
             if excluded.0 > node {
@@ -117,63 +129,67 @@ impl Excluded {
 mod tests {
     use super::*;
 
-    const fn word(refutations: u32, state: MemberState) -> Update {
-        Update {
+    const fn update_with(refutations: u32, state: MemberState) -> MembershipUpdate {
+        MembershipUpdate {
             member: NodeId(3),
             record: MemberRecord {
                 incarnation: Incarnation {
-                    life: 0,
+                    restarts: 0,
                     refutations,
                 },
                 state,
             },
-            by: NodeId(0),
+            reporter: NodeId(0),
         }
     }
 
-    /// The order of the paper: a member is taken at its own word, and else at the worst.
+    /// SWIM's override rules: a higher incarnation wins, and within an incarnation the more severe state wins.
     #[test]
-    fn newer_incarnations_override_and_among_equals_the_worst() {
+    fn updates_override_by_incarnation_then_state() {
         use MemberState::{Alive, Confirm, Left, Suspect};
-        let mut members = Members::new();
-        for (update, news) in [
-            (word(0, Alive), false),
-            (word(0, Suspect), true),
-            (word(0, Alive), false),
-            (word(1, Alive), true),
-            (word(0, Confirm), false),
-            (word(1, Suspect), true),
-            (word(1, Confirm), true),
-            (word(1, Suspect), false),
-            (word(1, Left), false),
+        let mut members = MembershipList::new();
+        for (update, is_applied) in [
+            (update_with(0, Alive), false),
+            (update_with(0, Suspect), true),
+            (update_with(0, Alive), false),
+            (update_with(1, Alive), true),
+            (update_with(0, Confirm), false),
+            (update_with(1, Suspect), true),
+            (update_with(1, Confirm), true),
+            (update_with(1, Suspect), false),
+            (update_with(1, Left), false),
         ] {
-            assert_eq!(members.learn(update, true).is_some(), news, "{update}");
+            assert_eq!(
+                members.apply(update, true).is_some(),
+                is_applied,
+                "{update}"
+            );
         }
         assert_eq!(
             members.failed().iter().copied().collect::<Vec<_>>(),
             [NodeId(3)]
         );
         assert!(
-            members.learn(word(2, Alive), true).is_some(),
-            "a member that was wronged can come back"
+            members.apply(update_with(2, Alive), true).is_some(),
+            "a member that was falsely confirmed as failed can rejoin"
         );
         assert!(members.failed().is_empty());
-        assert!(members.learn(word(2, Left), true).is_some());
+        assert!(members.apply(update_with(2, Left), true).is_some());
         assert!(
-            members.learn(word(2, Confirm), true).is_none(),
-            "it has left"
+            members.apply(update_with(2, Confirm), true).is_none(),
+            "a member that left cannot be confirmed as failed"
         );
     }
 
     #[test]
-    fn picks_each_of_those_that_are_left_once() {
-        let mut members = Members::new();
-        members.learn(word(0, MemberState::Confirm), true);
+    fn selects_each_eligible_member_once() {
+        let mut members = MembershipList::new();
+        members.apply(update_with(0, MemberState::Confirm), true);
         let newcomers = [NodeId(3), NodeId(7)];
-        let mut excluded = members.but(&[NodeId(0), NodeId(5)], &newcomers);
-        assert_eq!(excluded.left(8), 4);
-        let picked = [2, 0, 0, 0].map(|place| excluded.take(place));
+        let mut excluded = members.excluded(&[NodeId(0), NodeId(5)], &newcomers);
+        assert_eq!(excluded.eligible_count(8), 4);
+        let picked = [2, 0, 0, 0].map(|index| excluded.take(index));
         assert_eq!(picked, [4, 1, 2, 6].map(NodeId));
-        assert_eq!(excluded.left(8), 0);
+        assert_eq!(excluded.eligible_count(8), 0);
     }
 }

@@ -1,4 +1,4 @@
-//! The messages of SWIM: probes and acks, with updates about members on them.
+//! SWIM messages and the membership updates piggybacked on them.
 
 use core::fmt;
 
@@ -7,23 +7,23 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-/// The incarnation of a member: the greater one is the newer, and only the member itself begins a new one.
+/// The incarnation number of a member. A greater value is newer, and only the member itself increments it.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct Incarnation {
-    /// How often it had been started before.
-    pub life: u32,
-    /// How many suspicions it has refuted in this life.
+    /// Number of times that the member has restarted.
+    pub restarts: u32,
+    /// Number of suspicions that the member has refuted since it last started.
     pub refutations: u32,
 }
 
 impl Incarnation {
-    /// The first incarnation that is newer than this one.
+    /// Returns the next incarnation number.
     #[must_use]
     pub const fn next(self) -> Incarnation {
         Incarnation {
-            life: self.life,
+            restarts: self.restarts,
             refutations: self.refutations.saturating_add(1),
         }
     }
@@ -31,23 +31,23 @@ impl Incarnation {
 
 impl fmt::Display for Incarnation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.life, self.refutations)
+        write!(f, "{}.{}", self.restarts, self.refutations)
     }
 }
 
-/// The state of a member. Within one incarnation a greater state overrides a smaller one.
+/// The state of a member. Within one incarnation, a greater state overrides a smaller one.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub enum MemberState {
-    /// Nobody suspects it.
+    /// The member is not suspected.
     #[default]
     Alive,
-    /// A probe of it has failed, and it has not contradicted yet.
+    /// A probe of the member failed, and the member has not yet refuted the suspicion.
     Suspect,
-    /// It has failed, and is no longer a member.
+    /// The member is confirmed as failed and removed from the group.
     Confirm,
-    /// It has left, and said so; or it has not joined yet.
+    /// The member left voluntarily or has not joined yet.
     Left,
 }
 
@@ -62,63 +62,64 @@ impl fmt::Display for MemberState {
     }
 }
 
-/// What is known of a member. The greater is the newer: first by incarnation, then by state.
+/// An entry in the membership list. Records are ordered by incarnation and then by state, and a greater record is
+/// newer.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct MemberRecord {
-    /// The version of the member that this is about.
+    /// The incarnation to which the state applies.
     pub incarnation: Incarnation,
-    /// Its state.
+    /// The state of the member in that incarnation.
     pub state: MemberState,
 }
 
-/// What one member tells another about a third.
+/// A membership update, disseminated by piggybacking.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Update {
-    /// The member.
+pub struct MembershipUpdate {
+    /// The member that the update describes.
     pub member: NodeId,
-    /// What is said of it.
+    /// The member's new incarnation and state.
     pub record: MemberRecord,
-    /// Who found that out.
-    pub by: NodeId,
+    /// The member that originated the update.
+    pub reporter: NodeId,
 }
 
-impl fmt::Display for Update {
+impl fmt::Display for MembershipUpdate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let MemberRecord { incarnation, state } = self.record;
         write!(f, " {}:{state}:{incarnation}", self.member)?;
         match state {
-            MemberState::Suspect => write!(f, " by {}", self.by),
+            MemberState::Suspect => write!(f, " by {}", self.reporter),
             _ => Ok(()),
         }
     }
 }
 
-/// Which probe a message belongs to.
+/// The ID of the probe to which a message belongs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Probe {
-    /// The member that probes.
-    pub by: NodeId,
-    /// Its life, so that an ack to a probe of an earlier life is not taken for one to this.
-    pub life: u32,
-    /// Which of its probes.
-    pub number: u32,
+pub struct ProbeId {
+    /// The member that started the probe.
+    pub prober: NodeId,
+    /// The prober's restart count. It prevents an ack from before a restart from matching a new probe.
+    pub restarts: u32,
+    /// The prober's sequence number for this probe.
+    pub seq: u32,
 }
 
-impl fmt::Display for Probe {
+impl fmt::Display for ProbeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}#{}", self.by, self.number)
+        write!(f, "{}#{}", self.prober, self.seq)
     }
 }
 
-/// What every message carries besides.
+/// The membership information piggybacked on every message.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Piggyback {
-    /// The incarnation of the sender.
+    /// The sender's incarnation number.
     pub incarnation: Incarnation,
-    /// Updates about others.
-    pub updates: Vec<Update>,
+    /// Recent membership updates.
+    pub updates: Vec<MembershipUpdate>,
 }
 
 impl fmt::Display for Piggyback {
@@ -127,17 +128,17 @@ impl fmt::Display for Piggyback {
     }
 }
 
-/// A message of SWIM.
+/// A wire message of SWIM.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message {
-    /// Are you alive? Perhaps on behalf of another.
-    Ping(Probe, Piggyback),
-    /// Ask this member for me.
-    PingRequest(Probe, NodeId, Piggyback),
-    /// I am alive, or: the member that you wanted to know of is.
-    Ack(Probe, Piggyback),
-    /// The member that you wanted to know of does not answer me either.
-    Nack(Probe, Piggyback),
+    /// `ping`: a direct probe, or an indirect probe on behalf of another member.
+    Ping(ProbeId, Piggyback),
+    /// `ping-req`: asks the receiver to probe the given member on the sender's behalf.
+    PingRequest(ProbeId, NodeId, Piggyback),
+    /// `ack`: the response to a ping, sent by the target or relayed by a proxy.
+    Ack(ProbeId, Piggyback),
+    /// `nack` (Lifeguard): a proxy's notice that the target has not responded to it either.
+    Nack(ProbeId, Piggyback),
 }
 
 impl fmt::Display for Message {

@@ -1,26 +1,50 @@
-//! SWIM: each period every member probes one other, and what it finds out rides along on the probes.
+//! SWIM group membership. In each protocol period, every member probes one other member. Membership updates are
+//! piggybacked on the probe messages.
 //!
-//! Source: Das, Gupta, Motivala 2002 (Scalable Weakly-consistent Infection-style process group Membership). Needs
-//! fair-loss links, offers ◇P (EPFD1, EPFD2) as far as members hear of suspicions in time to refute them. Cost: 2 messages
-//! a member and period without loss, at most 4k+2 with k proxies, whatever the size of the group; a crash is first found
-//! after e/(e−1) periods in the mean, and known to all some log n periods later. Model: crash-stop and crash-recovery,
-//! any number of crashes.
-//! Wrong about a member whose every ack is lost in a period, directly and by all proxies, if it cannot refute in time.
+//! Source: Das, Gupta and Motivala, *SWIM: Scalable Weakly-consistent Infection-style Process Group Membership
+//! Protocol* (2002). Uses fair-loss links. Implements the eventually perfect failure detector ◇P (EPFD1, EPFD2),
+//! provided that members learn of suspicions in time to refute them.
 //!
-//! What it says above is who is *confirmed* to have failed: a member that is only suspected still belongs to the group, so
-//! that a suspicion that is refuted is no mistake. This is what the time that it costs is spent for.
+//! Cost: 2 messages per member per period without loss, and at most 4k+2 with k proxies (members that probe
+//! indirectly), regardless of group size. A crash is first detected after e/(e−1) periods on average and is known to
+//! all members O(log n) periods later.
 //!
-//! Not as published, all three to be accurate in the end: a confirmation bears an incarnation, so that a member that was
-//! wronged can come back (as in Serf); every message bears the incarnation of its sender, and tells a receiver that is
-//! suspected or confirmed that it is (the *buddy system* of Lifeguard, Dadgar et al. 2018); and now and then a member that
-//! failed is asked whether it is back, or the two sides of a partition would never meet again.
+//! Model: crash-stop or crash-recovery, any number of crashes.
 //!
-//! With [`Settings::health`] a member doubts itself first, as in Lifeguard (*local health*): each probe that fails, each proxy that is
-//! silent then, and each suspicion that it has to refute, makes it give others more time; each answer less. Who was stopped for a while
-//! so does not take its own absence for that of the others. With [`Settings::suspicion_max`] a suspect has more time while few suspect it.
+//! Limitations: a false positive occurs if all direct and indirect probes of a member fail in one period and the member
+//! does not refute the suspicion in time.
 //!
-//! Who leaves tells some members, who tell the others (§4.1): it is probed no more, and nobody suspects it. Who joins is a member to
-//! whoever hears of it; those that it speaks to first tell it all that has changed, as in the exchange of states of Serf.
+//! The layer reports a member to the layer above only once it is *confirmed* as failed. A suspected member still
+//! belongs to the group, so a refuted suspicion is not a false positive. The suspicion mechanism thus trades detection
+//! time for accuracy.
+//!
+//! # Differences from the paper
+//!
+//! Three changes provide eventual accuracy:
+//!
+//! * A `Confirm` update carries an incarnation number, so a member that was falsely confirmed as failed can rejoin (as
+//!   in Serf).
+//! * Every message carries the sender's incarnation number, and notifies the receiver if it is suspected or confirmed
+//!   as failed. This is the Buddy System of Lifeguard (Dadgar et al. 2018).
+//! * Members periodically ping a failed member. Otherwise the two sides of a healed partition would never reconnect.
+//!
+//! # Lifeguard
+//!
+//! [`Settings::max_health_multiplier`] enables Local Health Aware Probe. A member increases its Local Health Multiplier
+//! (LHM) when a probe fails, when a proxy sends no nack, and when it must refute a suspicion. A successful probe
+//! decreases the LHM. A higher LHM lengthens the member's timeouts, so a member that was slow or paused is less likely
+//! to suspect healthy members.
+//!
+//! [`Settings::max_suspicion_timeout`] enables Local Health Aware Suspicion. The suspicion timeout starts high and
+//! shrinks as other members independently suspect the same member.
+//!
+//! # Joining and leaving
+//!
+//! A leaving member notifies a few members, which disseminate the update (§4.1). The group then stops probing it and
+//! does not suspect it.
+//!
+//! A joining member is added to a membership list when a message or update from it arrives. Members that first learn of
+//! it from its ping reply with all their membership changes, similar to Serf's state exchange.
 
 mod members;
 mod message;
@@ -35,72 +59,76 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use crate::detector::{Detector, EventuallyAccurate, Opinion};
-use members::Members;
-pub use message::{Incarnation, MemberRecord, MemberState, Message, Piggyback, Probe, Update};
+use crate::detector::{Detector, DetectorEvent, EventuallyAccurate};
+use members::MembershipList;
+pub use message::{
+    Incarnation, MemberRecord, MemberState, MembershipUpdate, Message, Piggyback, ProbeId,
+};
 use suspicion::Suspicion;
 use update_buffer::UpdateBuffer;
 
-/// In which order a member probes the others.
+/// The strategy for selecting probe targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ProbeOrder {
-    /// A random one each period.
+    /// Selects a random member in each period.
     Random,
-    /// Down a list of all, which is shuffled at its end: nobody waits for more than 2n−3 periods.
+    /// Traverses a list of all members and reshuffles it after each pass. Two probes of the same member are at most
+    /// 2n−3 periods apart.
     RoundRobin,
 }
 
-/// Whether a member that hears that it is suspected refutes the suspicion.
+/// Controls whether a member refutes suspicions about itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Refutation {
-    /// It does, as published.
+    /// Refutation is enabled, as published.
     On,
-    /// It does not, so every suspicion ends in a confirmation. This shows what refutation is for.
+    /// Refutation is disabled, for teaching. Every suspicion ends with the member confirmed as failed.
     Off,
 }
 
-/// The settings of a group, the same at all members.
+/// SWIM settings. All members must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Settings {
-    /// T′ of the paper: how often a member probes another. Longer than the timeout and two more round trips.
-    pub period: Span,
-    /// How long a member waits for an ack before it asks proxies.
-    pub timeout: Span,
-    /// k of the paper: how many proxies it asks.
+    /// The protocol period (T′ in the paper). Must be longer than `ping_timeout` plus two round trips.
+    pub period: SimDuration,
+    /// Time to wait for a direct ack before starting indirect probes.
+    pub ping_timeout: SimDuration,
+    /// Number of proxies for indirect probes (k in the paper).
     pub proxies: u32,
-    /// In which order it probes the others.
-    pub order: ProbeOrder,
-    /// How long a suspect may refute the suspicion; zero: a member is confirmed as soon as a probe fails.
-    pub suspicion: Span,
-    /// How long it may while nobody else suspects it: the time shrinks to `suspicion` with three others who do. No longer than that: it is
-    /// always `suspicion`, as published.
-    pub suspicion_max: Span,
+    /// The strategy for selecting probe targets.
+    pub probe_order: ProbeOrder,
+    /// Time that a suspected member has to refute the suspicion. If zero, a failed probe immediately confirms the
+    /// member as failed.
+    pub suspicion_timeout: SimDuration,
+    /// The initial suspicion timeout (Max in Lifeguard). It shrinks to `suspicion_timeout` after three independent
+    /// suspicions. If this value does not exceed `suspicion_timeout`, the timeout is fixed, as in SWIM.
+    pub max_suspicion_timeout: SimDuration,
     /// Whether members refute suspicions.
-    pub refuting: Refutation,
-    /// λ: an update is told λ·log₂ n times.
+    pub refutation: Refutation,
+    /// The retransmission multiplier λ. Each update is piggybacked about λ·log₂ n times.
     pub lambda: u32,
-    /// How many updates a message carries at most, besides what it tells its receiver about itself.
-    pub carried: u32,
-    /// How often a member that failed is asked whether it is back; zero: never, as published.
-    pub reconnect: Span,
-    /// How far a member can come to doubt itself: at most it probes so many times as rarely, and waits so many times as long, as it
-    /// would, besides the first; zero: it does not, as published.
-    pub health: u32,
+    /// Maximum number of updates piggybacked on a message, not counting a Buddy System update about the receiver.
+    pub max_piggyback: u32,
+    /// Interval between attempts to reconnect to a failed member. Zero disables reconnection, as in the paper.
+    pub reconnect_interval: SimDuration,
+    /// Upper limit of the Local Health Multiplier (S in Lifeguard). The period and the timeouts are multiplied by
+    /// LHM + 1. Zero disables the multiplier, as in SWIM.
+    pub max_health_multiplier: u32,
 }
 
-/// Names of timers.
+/// Timers of SWIM.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Timer {
-    /// The next period begins.
+    /// The start of the next protocol period.
     Period,
-    /// The ack of the member that was probed is overdue.
+    /// The timeout for a direct ping.
     Timeout,
-    /// This suspect has not refuted the suspicion in time.
+    /// The suspicion timeout for this member.
     Suspicion(NodeId),
-    /// It is time to ask a failed member whether it is back.
+    /// The next attempt to reconnect to a failed member.
     Reconnect,
-    /// The member that was probed on behalf of another has not answered.
-    Proxy(Probe),
+    /// A proxy's timeout for an indirect probe, after which it sends a nack.
+    Proxy(ProbeId),
 }
 
 impl fmt::Display for Timer {
@@ -115,56 +143,59 @@ impl fmt::Display for Timer {
     }
 }
 
-/// One member.
+/// The SWIM layer of one member.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Swim {
     settings: Settings,
     incarnation: Incarnation,
-    members: Members,
+    members: MembershipList,
     buffer: UpdateBuffer,
-    /// How many probes it has begun.
-    probes: u32,
-    /// Whom it probes in this period, until the ack is there.
-    unanswered: Option<NodeId>,
-    /// The proxies that it has asked in this period and that have said nothing; `None` if it has not asked.
-    silent: Option<Vec<NodeId>>,
-    /// Those that are suspected, if their time depends on by how many.
+    /// Sequence number of the latest probe.
+    probe_seq: u32,
+    /// The target of this period's probe, until its ack arrives.
+    probe_target: Option<NodeId>,
+    /// Proxies asked in this period that have not sent a nack. `None` if no indirect probe was started.
+    awaiting_nack: Option<Vec<NodeId>>,
+    /// Suspected members and their independent suspicions. Used only with Local Health Aware Suspicion.
     suspicions: BTreeMap<NodeId, Suspicion>,
-    /// Whom it will probe, from the end; only if it goes round.
-    round: Vec<NodeId>,
-    /// How much it doubts itself: from zero up to `settings.health`.
-    doubt: u32,
+    /// Remaining targets of the current round-robin pass. The last element is probed next.
+    probe_list: Vec<NodeId>,
+    /// The Local Health Multiplier (LHM), from 0 to `settings.max_health_multiplier`.
+    health_multiplier: u32,
 }
 
 impl Swim {
-    /// A member to which all others are alive.
+    /// Creates a member that considers all founders alive.
     #[must_use]
     pub const fn new(settings: Settings) -> Self {
         Swim {
             settings,
             incarnation: Incarnation {
-                life: 0,
+                restarts: 0,
                 refutations: 0,
             },
-            members: Members::new(),
+            members: MembershipList::new(),
             buffer: UpdateBuffer::new(),
-            probes: 0,
-            unanswered: None,
-            silent: None,
+            probe_seq: 0,
+            probe_target: None,
+            awaiting_nack: None,
             suspicions: BTreeMap::new(),
-            round: Vec::new(),
-            doubt: 0,
+            probe_list: Vec::new(),
+            health_multiplier: 0,
         }
     }
 
-    /// A time that it gives others, longer the more it doubts itself.
-    fn patience(&self, usual: Span) -> Span {
-        usual.saturating_mul(1 + u64::from(self.doubt))
+    /// Multiplies a duration by LHM + 1.
+    fn scale_by_health(&self, duration: SimDuration) -> SimDuration {
+        duration.saturating_mul(1 + u64::from(self.health_multiplier))
     }
 
-    /// So much speaks against itself.
-    fn doubt_more(&mut self, reasons: u32) {
-        self.doubt = self.doubt.saturating_add(reasons).min(self.settings.health);
+    /// Increases the Local Health Multiplier by `amount`, up to its limit.
+    fn increase_health_multiplier(&mut self, amount: u32) {
+        self.health_multiplier = self
+            .health_multiplier
+            .saturating_add(amount)
+            .min(self.settings.max_health_multiplier);
     }
 }
 
@@ -177,20 +208,25 @@ impl Protocol for Swim {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => {
-                self.incarnation.life = boot.incarnation;
-                // Others may take who is no founder for one that has left: it begins with an incarnation that says that it is there.
+                self.incarnation.restarts = boot.incarnation;
+                // Other members treat a non-founder as `Left` in the initial incarnation, so it must start with a
+                // higher one.
                 let me = fx.me();
-                self.incarnation.refutations = u32::from(!fx.is_founder(me));
+                self.incarnation.refutations = u32::from(!fx.is_initial_member(me));
                 self.on_period(fx);
             }
             Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg }) => self.on_message(from, msg, fx),
             Event::Timer(Timer::Period) => self.on_period(fx),
-            Event::Timer(Timer::Timeout) => self.on_timeout(fx),
-            Event::Timer(Timer::Suspicion(suspect)) => self.on_no_refutation(suspect, fx),
+            Event::Timer(Timer::Timeout) => self.on_ping_timeout(fx),
+            Event::Timer(Timer::Suspicion(suspect)) => self.on_suspicion_timeout(suspect, fx),
             Event::Timer(Timer::Reconnect) => self.on_reconnect(fx),
             Event::Timer(Timer::Proxy(probe)) => {
-                self.answer(probe.by, |piggyback| Message::Nack(probe, piggyback), fx);
+                self.send_with_piggyback(
+                    probe.prober,
+                    |piggyback| Message::Nack(probe, piggyback),
+                    fx,
+                );
             }
         }
     }
@@ -201,11 +237,15 @@ impl Protocol for Swim {
             incarnation: self.incarnation,
             state: MemberState::Left,
         };
-        let by = member;
-        self.buffer.add(Update { member, record, by });
-        let told = self.settings.proxies.max(1);
-        self.tell_some(
-            told,
+        let reporter = member;
+        self.buffer.add(MembershipUpdate {
+            member,
+            record,
+            reporter,
+        });
+        let recipients = self.settings.proxies.max(1);
+        self.send_to_random_members(
+            recipients,
             &[member],
             |piggyback, probe| Message::Ping(probe, piggyback),
             fx,
@@ -213,74 +253,78 @@ impl Protocol for Swim {
     }
 }
 
-/// Probing.
+/// Failure detection.
 impl Swim {
-    /// The probe of the last period is over, and the next one begins.
+    /// Completes the probe of the previous period and starts the next one.
     fn on_period(&mut self, fx: &mut impl Effects<Self>) {
-        if let Some(target) = self.unanswered.take() {
+        if let Some(target) = self.probe_target.take() {
             fx.mark("probe_failed");
-            // If all proxies have heard nothing either, it is the other one's fault.
-            let silent = self.silent.as_ref().map_or(1, Vec::len);
-            self.doubt_more(u32::try_from(silent).unwrap_or(u32::MAX));
+            // Only missing nacks raise the LHM. If every proxy sent a nack, the fault lies with the target.
+            let missing_nacks = self.awaiting_nack.as_ref().map_or(1, Vec::len);
+            self.increase_health_multiplier(u32::try_from(missing_nacks).unwrap_or(u32::MAX));
             self.on_failed_probe(target, fx);
         }
         if let Some(target) = self.next_target(fx) {
-            self.probes = self.probes.wrapping_add(1);
-            self.unanswered = Some(target);
-            self.silent = None;
-            self.send(
+            self.probe_seq = self.probe_seq.wrapping_add(1);
+            self.probe_target = Some(target);
+            self.awaiting_nack = None;
+            self.send_probe(
                 target,
                 |piggyback, probe| Message::Ping(probe, piggyback),
                 fx,
             );
-            fx.arm(Timer::Timeout, self.patience(self.settings.timeout));
+            fx.arm(
+                Timer::Timeout,
+                self.scale_by_health(self.settings.ping_timeout),
+            );
         }
-        fx.arm(Timer::Period, self.patience(self.settings.period));
+        fx.arm(Timer::Period, self.scale_by_health(self.settings.period));
     }
 
-    fn on_timeout(&mut self, fx: &mut impl Effects<Self>) {
-        let Some(target) = self.unanswered else {
+    fn on_ping_timeout(&mut self, fx: &mut impl Effects<Self>) {
+        let Some(target) = self.probe_target else {
             return;
         };
-        let ask = |piggyback, probe| Message::PingRequest(probe, target, piggyback);
-        let asked = self.tell_some(self.settings.proxies, &[fx.me(), target], ask, fx);
-        self.silent = Some(asked).filter(|asked| !asked.is_empty());
+        let ping_req = |piggyback, probe| Message::PingRequest(probe, target, piggyback);
+        let proxies =
+            self.send_to_random_members(self.settings.proxies, &[fx.me(), target], ping_req, fx);
+        self.awaiting_nack = Some(proxies).filter(|proxies| !proxies.is_empty());
     }
 
-    /// Sends a message to so many members at random, but `others`; gives who they are.
-    fn tell_some(
+    /// Sends a message to up to `count` random members that are not in `others`. Returns the recipients.
+    fn send_to_random_members(
         &mut self,
         count: u32,
         others: &[NodeId],
-        message: impl Fn(Piggyback, Probe) -> Message,
+        message: impl Fn(Piggyback, ProbeId) -> Message,
         fx: &mut impl Effects<Self>,
     ) -> Vec<NodeId> {
         let nodes = fx.nodes();
-        let mut excluded = self.members.but(others, &fx.env().newcomers);
-        let mut told = Vec::new();
-        for _ in 0..count.min(excluded.left(nodes)) {
-            let place = fx.pick("proxy", excluded.left(nodes));
-            let node = excluded.take(place);
-            self.send(node, &message, fx);
-            told.push(node);
+        let mut excluded = self.members.excluded(others, &fx.env().late_joiners);
+        let mut recipients = Vec::new();
+        for _ in 0..count.min(excluded.eligible_count(nodes)) {
+            let index = fx.pick("proxy", excluded.eligible_count(nodes));
+            let node = excluded.take(index);
+            self.send_probe(node, &message, fx);
+            recipients.push(node);
         }
-        told
+        recipients
     }
 
     fn next_target(&mut self, fx: &mut impl Effects<Self>) -> Option<NodeId> {
         let (me, nodes) = (fx.me(), fx.nodes());
-        let mut excluded = self.members.but(&[me], &fx.env().newcomers);
-        let left = excluded.left(nodes);
-        if left == 0 {
+        let mut excluded = self.members.excluded(&[me], &fx.env().late_joiners);
+        let eligible = excluded.eligible_count(nodes);
+        if eligible == 0 {
             return None;
         }
-        match self.settings.order {
-            ProbeOrder::Random => Some(excluded.take(fx.pick("target", left))),
+        match self.settings.probe_order {
+            ProbeOrder::Random => Some(excluded.take(fx.pick("target", eligible))),
             ProbeOrder::RoundRobin => loop {
-                if self.round.is_empty() {
-                    self.round = shuffled(me, nodes, fx);
+                if self.probe_list.is_empty() {
+                    self.probe_list = shuffled(me, nodes, fx);
                 }
-                let target = self.round.pop()?;
+                let target = self.probe_list.pop()?;
                 if !self.is_gone(target, fx) {
                     return Some(target);
                 }
@@ -295,15 +339,15 @@ impl Swim {
         | Message::Ack(probe, piggyback)
         | Message::Nack(probe, piggyback)) = &message;
         let probe = *probe;
-        let was_away = self.record_of(from, fx).state == MemberState::Left;
-        self.hear(from, piggyback, fx);
-        let has_joined = was_away && !self.is_gone(from, fx);
+        let was_absent = self.record_of(from, fx).state == MemberState::Left;
+        self.apply_piggyback(from, piggyback, fx);
+        let has_joined = was_absent && !self.is_gone(from, fx);
         match message {
-            // It has joined, and knows only who was there at the start.
+            // The sender has just joined and knows only the founders, so send it all membership changes.
             Message::Ping(..) if has_joined => {
                 let updates = self
                     .members
-                    .news(fx.me())
+                    .all_updates(fx.me())
                     .filter(|update| update.member != from);
                 let updates = updates.collect();
                 let incarnation = self.incarnation;
@@ -313,33 +357,40 @@ impl Swim {
                 };
                 fx.send(from, Message::Ack(probe, piggyback));
             }
-            Message::Ping(..) => self.answer(from, |piggyback| Message::Ack(probe, piggyback), fx),
+            Message::Ping(..) => {
+                self.send_with_piggyback(from, |piggyback| Message::Ack(probe, piggyback), fx)
+            }
             Message::PingRequest(_, target, _) if target.0 < nodes => {
-                self.answer(target, |piggyback| Message::Ping(probe, piggyback), fx);
-                if self.settings.health > 0 {
-                    // So that its word is there when the one who asked gives up.
-                    let most = Span::from_nanos(self.settings.timeout.as_nanos() / 5 * 4);
-                    fx.arm(Timer::Proxy(probe), most);
+                self.send_with_piggyback(target, |piggyback| Message::Ping(probe, piggyback), fx);
+                if self.settings.max_health_multiplier > 0 {
+                    // Use 80% of the ping timeout so that the nack arrives before the prober gives up.
+                    let nack_timeout =
+                        SimDuration::from_nanos(self.settings.ping_timeout.as_nanos() / 5 * 4);
+                    fx.arm(Timer::Proxy(probe), nack_timeout);
                 }
             }
-            Message::Ack(..) if probe == self.probe(fx) => {
-                if self.unanswered.take().is_some() {
-                    self.doubt = self.doubt.saturating_sub(1);
+            Message::Ack(..) if probe == self.current_probe(fx) => {
+                if self.probe_target.take().is_some() {
+                    self.health_multiplier = self.health_multiplier.saturating_sub(1);
                 }
             }
-            // It was a proxy.
-            Message::Ack(..) if probe.by != fx.me() && probe.by.0 < nodes => {
-                if self.settings.health > 0 {
+            // This member is the proxy, so it relays the ack to the prober.
+            Message::Ack(..) if probe.prober != fx.me() && probe.prober.0 < nodes => {
+                if self.settings.max_health_multiplier > 0 {
                     fx.disarm(Timer::Proxy(probe));
                 }
-                self.answer(probe.by, |piggyback| Message::Ack(probe, piggyback), fx);
+                self.send_with_piggyback(
+                    probe.prober,
+                    |piggyback| Message::Ack(probe, piggyback),
+                    fx,
+                );
             }
-            Message::Nack(..) if probe == self.probe(fx) => {
-                if let Some(silent) = &mut self.silent {
-                    silent.retain(|proxy| *proxy != from);
+            Message::Nack(..) if probe == self.current_probe(fx) => {
+                if let Some(missing_nacks) = &mut self.awaiting_nack {
+                    missing_nacks.retain(|proxy| *proxy != from);
                 }
             }
-            // Late, of one who was asked whether it is back, or made up by the network.
+            // The message is late, responds to a reconnection attempt, or is corrupted.
             _ => fx.mark("swim_message_dropped"),
         }
     }
@@ -349,39 +400,43 @@ impl Swim {
         if failed == 0 {
             return;
         }
-        let place = fx.pick("reconnect", failed) as usize;
-        if let Some(lost) = self.members.failed().iter().nth(place).copied() {
-            // The ack is the answer to no probe: it says what it has to say by its incarnation.
-            let nobody = Probe {
-                number: 0,
-                ..self.probe(fx)
+        let index = fx.pick("reconnect", failed) as usize;
+        if let Some(target) = self.members.failed().iter().nth(index).copied() {
+            // Sequence number 0 matches no probe. Only the incarnation number piggybacked on the ack matters.
+            let untracked_probe = ProbeId {
+                seq: 0,
+                ..self.current_probe(fx)
             };
-            self.answer(lost, |piggyback| Message::Ping(nobody, piggyback), fx);
+            self.send_with_piggyback(
+                target,
+                |piggyback| Message::Ping(untracked_probe, piggyback),
+                fx,
+            );
         }
-        fx.arm(Timer::Reconnect, self.settings.reconnect);
+        fx.arm(Timer::Reconnect, self.settings.reconnect_interval);
     }
 
-    /// The probe of this period.
-    fn probe(&self, fx: &mut impl Effects<Self>) -> Probe {
-        Probe {
-            by: fx.me(),
-            life: self.incarnation.life,
-            number: self.probes,
+    /// Returns the ID of the current period's probe.
+    fn current_probe(&self, fx: &mut impl Effects<Self>) -> ProbeId {
+        ProbeId {
+            prober: fx.me(),
+            restarts: self.incarnation.restarts,
+            seq: self.probe_seq,
         }
     }
 
-    fn send(
+    fn send_probe(
         &mut self,
         to: NodeId,
-        message: impl FnOnce(Piggyback, Probe) -> Message,
+        message: impl FnOnce(Piggyback, ProbeId) -> Message,
         fx: &mut impl Effects<Self>,
     ) {
-        let probe = self.probe(fx);
-        self.answer(to, |piggyback| message(piggyback, probe), fx);
+        let probe = self.current_probe(fx);
+        self.send_with_piggyback(to, |piggyback| message(piggyback, probe), fx);
     }
 }
 
-/// Everybody but `me`, in random order (Fisher and Yates).
+/// Returns all nodes except `me` in random order (Fisher–Yates shuffle).
 fn shuffled(me: NodeId, nodes: u32, fx: &mut impl Effects<Swim>) -> Vec<NodeId> {
     let mut list: Vec<NodeId> = (0..nodes).map(NodeId).filter(|node| *node != me).collect();
     for (last, choices) in (1..nodes.saturating_sub(1))
@@ -394,149 +449,189 @@ fn shuffled(me: NodeId, nodes: u32, fx: &mut impl Effects<Swim>) -> Vec<NodeId> 
     list
 }
 
-/// Membership.
+/// Membership and dissemination.
 impl Swim {
-    /// What is known of a member.
+    /// Returns the local record of a member.
     fn record_of(&self, member: NodeId, fx: &mut impl Effects<Self>) -> MemberRecord {
-        self.members.of(member, fx.is_founder(member))
+        self.members.record(member, fx.is_initial_member(member))
     }
 
-    /// Has it failed or left, or not joined yet?
+    /// Returns whether the member has failed, has left or has not joined yet.
     fn is_gone(&self, member: NodeId, fx: &mut impl Effects<Self>) -> bool {
         self.record_of(member, fx).state >= MemberState::Confirm
     }
 
     fn on_failed_probe(&mut self, target: NodeId, fx: &mut impl Effects<Self>) {
-        let state = match self.settings.suspicion {
-            Span::ZERO => MemberState::Confirm,
+        let state = match self.settings.suspicion_timeout {
+            SimDuration::ZERO => MemberState::Confirm,
             _ => MemberState::Suspect,
         };
-        self.judge(target, state, fx);
+        self.declare(target, state, fx);
     }
 
-    fn on_no_refutation(&mut self, suspect: NodeId, fx: &mut impl Effects<Self>) {
+    fn on_suspicion_timeout(&mut self, suspect: NodeId, fx: &mut impl Effects<Self>) {
         if self.record_of(suspect, fx).state == MemberState::Suspect {
-            self.judge(suspect, MemberState::Confirm, fx);
+            self.declare(suspect, MemberState::Confirm, fx);
         }
     }
 
-    /// Finds that the member, as far as it is known, stands so.
-    fn judge(&mut self, member: NodeId, state: MemberState, fx: &mut impl Effects<Self>) {
+    /// Originates an update that sets the state of `member` in its latest known incarnation.
+    fn declare(&mut self, member: NodeId, state: MemberState, fx: &mut impl Effects<Self>) {
         let incarnation = self.record_of(member, fx).incarnation;
         let record = MemberRecord { incarnation, state };
-        let by = fx.me();
-        self.learn(Update { member, record, by }, fx);
+        let reporter = fx.me();
+        self.apply_update(
+            MembershipUpdate {
+                member,
+                record,
+                reporter,
+            },
+            fx,
+        );
     }
 
-    /// What rode along on a message: that its sender is alive, and what it says of others.
-    fn hear(&mut self, from: NodeId, piggyback: &Piggyback, fx: &mut impl Effects<Self>) {
+    /// Applies a message's piggybacked updates, and the implicit update that its sender is alive.
+    fn apply_piggyback(
+        &mut self,
+        from: NodeId,
+        piggyback: &Piggyback,
+        fx: &mut impl Effects<Self>,
+    ) {
         let (me, nodes) = (fx.me(), fx.nodes());
-        let itself = Update {
+        let sender_alive = MembershipUpdate {
             member: from,
             record: MemberRecord {
                 incarnation: piggyback.incarnation,
                 state: MemberState::Alive,
             },
-            by: from,
+            reporter: from,
         };
-        for update in core::iter::once(&itself).chain(&piggyback.updates) {
+        for update in core::iter::once(&sender_alive).chain(&piggyback.updates) {
             if update.member == me {
-                self.on_word_of_myself(update.record, fx);
+                self.on_update_about_self(update.record, fx);
             } else if update.member.0 < nodes {
-                self.learn(*update, fx);
+                self.apply_update(*update, fx);
             }
         }
     }
 
-    fn on_word_of_myself(&mut self, said: MemberRecord, fx: &mut impl Effects<Self>) {
-        let wronged = said.state > MemberState::Alive && said.incarnation >= self.incarnation;
-        if !wronged || self.settings.refuting == Refutation::Off {
+    fn on_update_about_self(&mut self, received: MemberRecord, fx: &mut impl Effects<Self>) {
+        let needs_refutation =
+            received.state > MemberState::Alive && received.incarnation >= self.incarnation;
+        if !needs_refutation || self.settings.refutation == Refutation::Off {
             return;
         }
         fx.mark("suspicion_refuted");
-        self.doubt_more(1);
-        self.incarnation = said.incarnation.next();
+        self.increase_health_multiplier(1);
+        self.incarnation = received.incarnation.next();
         let record = MemberRecord {
             incarnation: self.incarnation,
             state: MemberState::Alive,
         };
-        let (member, by) = (fx.me(), fx.me());
-        self.buffer.add(Update { member, record, by });
+        let (member, reporter) = (fx.me(), fx.me());
+        self.buffer.add(MembershipUpdate {
+            member,
+            record,
+            reporter,
+        });
     }
 
-    fn learn(&mut self, update: Update, fx: &mut impl Effects<Self>) {
-        let is_founder = fx.is_founder(update.member);
-        let Some(before) = self.members.learn(update, is_founder) else {
-            return self.confirm(update, fx);
+    fn apply_update(&mut self, update: MembershipUpdate, fx: &mut impl Effects<Self>) {
+        let is_founder = fx.is_initial_member(update.member);
+        let Some(before) = self.members.apply(update, is_founder) else {
+            return self.on_independent_suspicion(update, fx);
         };
         self.buffer.add(update);
-        let Update { member, record, by } = update;
+        let MembershipUpdate {
+            member,
+            record,
+            reporter,
+        } = update;
         if before.state == MemberState::Suspect {
             fx.disarm(Timer::Suspicion(member));
             self.suspicions.remove(&member);
         }
-        // Nobody waits for its answer.
-        self.unanswered = self
-            .unanswered
+        // Cancel the current probe if its target has left.
+        self.probe_target = self
+            .probe_target
             .filter(|probed| *probed != member || record.state != MemberState::Left);
         if record.state == MemberState::Suspect {
             fx.mark("member_suspected");
-            if self.settings.suspicion_max > self.settings.suspicion {
-                self.suspicions.insert(member, Suspicion::new(fx.now(), by));
+            if self.settings.max_suspicion_timeout > self.settings.suspicion_timeout {
+                self.suspicions
+                    .insert(member, Suspicion::new(fx.now(), reporter));
             }
-            self.wait_for_refutation(member, fx);
+            self.arm_suspicion_timer(member, fx);
         }
         let failed = |record: MemberRecord| record.state == MemberState::Confirm;
         match (failed(before), failed(record)) {
             (false, true) => {
-                fx.indicate(Opinion::Suspect(member));
-                if self.settings.reconnect > Span::ZERO {
-                    fx.arm(Timer::Reconnect, self.settings.reconnect);
+                fx.indicate(DetectorEvent::Suspect(member));
+                if self.settings.reconnect_interval > SimDuration::ZERO {
+                    fx.arm(Timer::Reconnect, self.settings.reconnect_interval);
                 }
             }
-            (true, false) => fx.indicate(Opinion::Restore(member)),
+            (true, false) => fx.indicate(DetectorEvent::Restore(member)),
             _ => (),
         }
     }
 
-    /// Old news, but perhaps of somebody else who suspects a suspect: then there is less time to contradict, and others hear of it.
-    fn confirm(&mut self, update: Update, fx: &mut impl Effects<Self>) {
-        let Update { member, record, by } = update;
+    /// Handles an update that does not change the membership list. If it is a new independent suspicion, shortens the
+    /// suspicion timeout and gossips the update.
+    fn on_independent_suspicion(&mut self, update: MembershipUpdate, fx: &mut impl Effects<Self>) {
+        let MembershipUpdate {
+            member,
+            record,
+            reporter,
+        } = update;
         if record != self.record_of(member, fx) {
             return;
         }
         let suspicion = self.suspicions.get_mut(&member);
-        if suspicion.is_some_and(|suspicion| suspicion.confirm(by, fx.nodes())) {
+        if suspicion.is_some_and(|suspicion| suspicion.confirm(reporter, fx.nodes())) {
             self.buffer.add(update);
-            self.wait_for_refutation(member, fx);
+            self.arm_suspicion_timer(member, fx);
         }
     }
 
-    /// Gives a suspect the time that it has left.
-    fn wait_for_refutation(&mut self, suspect: NodeId, fx: &mut impl Effects<Self>) {
-        let [shortest, longest] =
-            [self.settings.suspicion, self.settings.suspicion_max].map(|time| self.patience(time));
+    /// Arms the suspicion timer with the time that the suspected member has left.
+    fn arm_suspicion_timer(&mut self, suspect: NodeId, fx: &mut impl Effects<Self>) {
+        let [min_timeout, max_timeout] = [
+            self.settings.suspicion_timeout,
+            self.settings.max_suspicion_timeout,
+        ]
+        .map(|time| self.scale_by_health(time));
         let time = match self.suspicions.get(&suspect) {
-            Some(suspicion) => suspicion.left(fx.now(), fx.nodes(), shortest, longest),
-            None => shortest,
+            Some(suspicion) => suspicion.remaining(fx.now(), fx.nodes(), min_timeout, max_timeout),
+            None => min_timeout,
         };
         fx.arm(Timer::Suspicion(suspect), time);
     }
 
-    /// Sends a message with what there is to tell. A receiver that is suspected or failed is told that first.
-    fn answer(
+    /// Sends a message with piggybacked updates. If the receiver is not considered alive, the first update is about the
+    /// receiver (Buddy System).
+    fn send_with_piggyback(
         &mut self,
         to: NodeId,
         message: impl FnOnce(Piggyback) -> Message,
         fx: &mut impl Effects<Self>,
     ) {
-        let times = update_buffer::times(self.settings.lambda, fx.nodes());
-        let mut updates = self.buffer.tell(self.settings.carried, times);
+        let max_transmissions = update_buffer::transmission_limit(self.settings.lambda, fx.nodes());
+        let mut updates = self
+            .buffer
+            .next_batch(self.settings.max_piggyback, max_transmissions);
         let record = self.record_of(to, fx);
         if record.state > MemberState::Alive {
             updates.retain(|update| update.member != to);
-            let (member, by) = (to, fx.me());
-            updates.insert(0, Update { member, record, by });
+            let (member, reporter) = (to, fx.me());
+            updates.insert(
+                0,
+                MembershipUpdate {
+                    member,
+                    record,
+                    reporter,
+                },
+            );
         }
         let incarnation = self.incarnation;
         fx.send(

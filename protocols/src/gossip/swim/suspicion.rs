@@ -1,57 +1,67 @@
-//! How long a suspect may contradict: the less, the more members suspect it (Dadgar, Phillips, Currey 2018, §IV-B).
+//! Local Health Aware Suspicion from Lifeguard (Dadgar, Phillips and Currey 2018, §IV-B). The suspicion timeout shrinks
+//! as more members independently suspect the same member.
 
 use alloc::vec::Vec;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::{LocalTime, Span};
+use sim_core::kernel::time::{LocalTime, SimDuration};
 
-/// K of the paper: with so many members besides the first the time is the shortest.
+/// Number of independent suspicions, besides the first, at which the timeout reaches its minimum (K in the paper).
 const CONFIRMATIONS: usize = 3;
 
-/// log(C+1) / log(K+1) in thousandths, by K and C.
-const SHARES: [&[u64]; CONFIRMATIONS + 1] = [
+/// log(C+1) / log(K+1) in thousandths, indexed by K and then by the number of independent suspicions C.
+const TIMEOUT_REDUCTION: [&[u64]; CONFIRMATIONS + 1] = [
     &[1_000],
     &[0, 1_000],
     &[0, 631, 1_000],
     &[0, 500, 792, 1_000],
 ];
 
-/// That a member is suspected, and by whom.
+/// The start time of a suspicion and the members that have reported it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Suspicion {
-    since: LocalTime,
-    by: Vec<NodeId>,
+    started_at: LocalTime,
+    reporters: Vec<NodeId>,
 }
 
 impl Suspicion {
-    /// `by` has suspected it first.
-    pub(super) fn new(since: LocalTime, by: NodeId) -> Self {
+    /// Starts a suspicion that was first reported by `reporter`.
+    pub(super) fn new(started_at: LocalTime, reporter: NodeId) -> Self {
         Suspicion {
-            since,
-            by: Vec::from([by]),
+            started_at,
+            reporters: Vec::from([reporter]),
         }
     }
 
-    /// Another one suspects it. Is that news that shortens its time?
-    pub(super) fn confirm(&mut self, by: NodeId, nodes: u32) -> bool {
-        let is_news = self.by.len() <= confirmations(nodes) && !self.by.contains(&by);
-        if is_news {
-            self.by.push(by);
+    /// Records a suspicion by `reporter`. Returns `true` if it is a new independent suspicion that shortens the
+    /// timeout.
+    pub(super) fn confirm(&mut self, reporter: NodeId, nodes: u32) -> bool {
+        let is_new = self.reporters.len() <= required_confirmations(nodes)
+            && !self.reporters.contains(&reporter);
+        if is_new {
+            self.reporters.push(reporter);
         }
-        is_news
+        is_new
     }
 
-    /// How much of its time is left in a group of `nodes`, where that is `longest` if nobody else suspects it.
-    pub(super) fn left(&self, now: LocalTime, nodes: u32, shortest: Span, longest: Span) -> Span {
-        let share = SHARES[confirmations(nodes)][self.by.len() - 1];
-        let [shortest, longest] = [shortest, longest].map(Span::as_nanos);
-        let time = longest - longest.saturating_sub(shortest) / 1_000 * share;
-        Span::from_nanos(time.saturating_sub(now.since(self.since).as_nanos()))
+    /// Returns the time until the suspicion expires in a group of size `nodes`. The timeout is `max_timeout` without
+    /// independent suspicions and shrinks to `min_timeout`.
+    pub(super) fn remaining(
+        &self,
+        now: LocalTime,
+        nodes: u32,
+        min_timeout: SimDuration,
+        max_timeout: SimDuration,
+    ) -> SimDuration {
+        let reduction = TIMEOUT_REDUCTION[required_confirmations(nodes)][self.reporters.len() - 1];
+        let [min_timeout, max_timeout] = [min_timeout, max_timeout].map(SimDuration::as_nanos);
+        let time = max_timeout - max_timeout.saturating_sub(min_timeout) / 1_000 * reduction;
+        SimDuration::from_nanos(time.saturating_sub(now.since(self.started_at).as_nanos()))
     }
 }
 
-/// Who suspects whom cannot be more than all but the two of them.
-fn confirmations(nodes: u32) -> usize {
+/// Returns K, limited to the number of members other than the suspect and the first reporter.
+fn required_confirmations(nodes: u32) -> usize {
     CONFIRMATIONS.min(nodes.saturating_sub(2) as usize)
 }
 
@@ -59,23 +69,28 @@ fn confirmations(nodes: u32) -> usize {
 mod tests {
     use super::*;
 
-    /// Equation 1 of the paper.
+    /// Checks Equation 1 of the Lifeguard paper.
     #[test]
-    fn each_who_suspects_it_too_leaves_it_less_time() {
-        let [shortest, longest] = [1, 5].map(Span::from_secs);
+    fn independent_suspicions_shrink_timeout() {
+        let [min_timeout, max_timeout] = [1, 5].map(SimDuration::from_secs);
         let start = LocalTime::from_nanos(0);
         let mut suspicion = Suspicion::new(start, NodeId(0));
-        let mut left = Vec::new();
-        for by in [0, 1, 1, 2, 3, 4] {
-            suspicion.confirm(NodeId(by), 9);
-            left.push(suspicion.left(start, 9, shortest, longest).as_nanos() / 1_000_000);
+        let mut remaining = Vec::new();
+        for reporter in [0, 1, 1, 2, 3, 4] {
+            suspicion.confirm(NodeId(reporter), 9);
+            remaining.push(
+                suspicion
+                    .remaining(start, 9, min_timeout, max_timeout)
+                    .as_nanos()
+                    / 1_000_000,
+            );
         }
-        assert_eq!(left, [5_000, 3_000, 3_000, 1_832, 1_000, 1_000]);
-        let of_two = Suspicion::new(start, NodeId(0));
+        assert_eq!(remaining, [5_000, 3_000, 3_000, 1_832, 1_000, 1_000]);
+        let in_group_of_two = Suspicion::new(start, NodeId(0));
         assert_eq!(
-            of_two.left(start, 2, shortest, longest),
-            shortest,
-            "nobody else is there"
+            in_group_of_two.remaining(start, 2, min_timeout, max_timeout),
+            min_timeout,
+            "a group of two has no independent suspicions"
         );
     }
 }

@@ -1,54 +1,54 @@
 use super::*;
-use sim_core::kernel::rig::Rig;
+use sim_core::kernel::test_harness::TestHarness;
 
-const MS: fn(u64) -> Span = Span::from_millis;
+const MS: fn(u64) -> SimDuration = SimDuration::from_millis;
 
 fn settings() -> Settings {
     Settings {
         period: MS(100),
-        timeout: MS(30),
+        ping_timeout: MS(30),
         proxies: 1,
-        order: ProbeOrder::Random,
-        suspicion: MS(500),
-        refuting: Refutation::On,
+        probe_order: ProbeOrder::Random,
+        suspicion_timeout: MS(500),
+        refutation: Refutation::On,
         lambda: 3,
-        carried: 8,
-        reconnect: Span::ZERO,
-        suspicion_max: Span::ZERO,
-        health: 0,
+        max_piggyback: 8,
+        reconnect_interval: SimDuration::ZERO,
+        max_suspicion_timeout: SimDuration::ZERO,
+        max_health_multiplier: 0,
     }
 }
 
 const fn record(refutations: u32, state: MemberState) -> MemberRecord {
     MemberRecord {
         incarnation: Incarnation {
-            life: 0,
+            restarts: 0,
             refutations,
         },
         state,
     }
 }
 
-const fn word(member: u32, refutations: u32, state: MemberState) -> Update {
-    Update {
+const fn update(member: u32, refutations: u32, state: MemberState) -> MembershipUpdate {
+    MembershipUpdate {
         member: NodeId(member),
         record: record(refutations, state),
-        by: NodeId(0),
+        reporter: NodeId(0),
     }
 }
 
-fn carrying(updates: &[Update]) -> Piggyback {
+fn piggyback_of(updates: &[MembershipUpdate]) -> Piggyback {
     Piggyback {
         incarnation: Incarnation::default(),
         updates: updates.to_vec(),
     }
 }
 
-const fn probe(by: u32, number: u32) -> Probe {
-    Probe {
-        by: NodeId(by),
-        life: 0,
-        number,
+const fn probe(reporter: u32, seq: u32) -> ProbeId {
+    ProbeId {
+        prober: NodeId(reporter),
+        restarts: 0,
+        seq,
     }
 }
 
@@ -59,116 +59,134 @@ fn sends(to: u32, msg: Message) -> Effect<Swim> {
     })
 }
 
-fn hears(from: u32, msg: Message) -> Arrival<Message> {
+fn arrival(from: u32, msg: Message) -> Arrival<Message> {
     Arrival {
         from: NodeId(from),
         msg,
     }
 }
 
-/// Node 0 of 4, which has pinged node 2.
-fn rig(settings: Settings) -> Rig<Swim> {
-    let mut rig = Rig::new(Swim::new(settings));
-    let effects = rig.as_node(NodeId(0), 4).choices(&[1]).boot().effects();
-    let ping = sends(2, Message::Ping(probe(0, 1), carrying(&[])));
+/// Returns a harness for node 0 of 4 after it has pinged node 2.
+fn setup(settings: Settings) -> TestHarness<Swim> {
+    let mut harness = TestHarness::new(Swim::new(settings));
+    let effects = harness.as_node(NodeId(0), 4).choices(&[1]).boot().effects();
+    let ping = sends(2, Message::Ping(probe(0, 1), piggyback_of(&[])));
     let timers = [
         Effect::Arm(Timer::Timeout, MS(30)),
         Effect::Arm(Timer::Period, MS(100)),
     ];
     assert_eq!(effects[0], ping);
     assert_eq!(effects[1..], timers);
-    rig
+    harness
 }
 
 #[test]
-fn asks_proxies_when_the_ack_is_overdue_and_is_content_with_theirs() {
-    let mut rig = rig(settings());
-    // The second of nodes 1 and 3.
-    let asked = rig.choices(&[1]).timer(Timer::Timeout).effects();
+fn ping_timeout_starts_indirect_probe() {
+    let mut harness = setup(settings());
+    // Index 1 selects node 3 from the candidates 1 and 3.
+    let effects = harness.choices(&[1]).timer(Timer::Timeout).effects();
     assert_eq!(
-        asked,
+        effects,
         [sends(
             3,
-            Message::PingRequest(probe(0, 1), NodeId(2), carrying(&[]))
+            Message::PingRequest(probe(0, 1), NodeId(2), piggyback_of(&[]))
         )]
     );
-    rig.indication(hears(3, Message::Ack(probe(0, 1), carrying(&[]))));
-    assert_eq!(rig.layer.unanswered, None);
-    assert_eq!(rig.choices(&[0]).timer(Timer::Period).marks(), [""; 0]);
+    harness.indication(arrival(3, Message::Ack(probe(0, 1), piggyback_of(&[]))));
+    assert_eq!(harness.layer.probe_target, None);
+    assert_eq!(harness.choices(&[0]).timer(Timer::Period).marks(), [""; 0]);
 }
 
 #[test]
-fn a_proxy_asks_and_passes_the_answer_on() {
-    let mut rig = rig(settings());
-    let asked = rig
-        .indication(hears(
+fn proxy_pings_target_and_relays_ack() {
+    let mut harness = setup(settings());
+    let effects = harness
+        .indication(arrival(
             1,
-            Message::PingRequest(probe(1, 7), NodeId(3), carrying(&[])),
+            Message::PingRequest(probe(1, 7), NodeId(3), piggyback_of(&[])),
         ))
         .effects();
-    assert_eq!(asked, [sends(3, Message::Ping(probe(1, 7), carrying(&[])))]);
-    let passed = rig
-        .indication(hears(3, Message::Ack(probe(1, 7), carrying(&[]))))
+    assert_eq!(
+        effects,
+        [sends(3, Message::Ping(probe(1, 7), piggyback_of(&[])))]
+    );
+    let relayed = harness
+        .indication(arrival(3, Message::Ack(probe(1, 7), piggyback_of(&[]))))
         .effects();
-    assert_eq!(passed, [sends(1, Message::Ack(probe(1, 7), carrying(&[])))]);
+    assert_eq!(
+        relayed,
+        [sends(1, Message::Ack(probe(1, 7), piggyback_of(&[])))]
+    );
 }
 
-/// EPFD1: first suspected, then confirmed. Only the latter is said above.
+/// EPFD1: a member is first suspected and then confirmed as failed. Only the confirmation is reported to the layer
+/// above.
 #[test]
-fn who_does_not_answer_is_suspected_and_who_does_not_contradict_has_failed() {
-    let mut rig = rig(settings());
-    rig.choices(&[0, 0]).timer(Timer::Timeout).effects();
-    let suspected = rig.timer(Timer::Period).effects();
+fn unresponsive_member_is_suspected_then_confirmed() {
+    let mut harness = setup(settings());
+    harness.choices(&[0, 0]).timer(Timer::Timeout).effects();
+    let suspected = harness.timer(Timer::Period).effects();
     assert_eq!(
         suspected[0],
         Effect::Arm(Timer::Suspicion(NodeId(2)), MS(500))
     );
-    let piggyback = carrying(&[word(2, 0, MemberState::Suspect)]);
+    let piggyback = piggyback_of(&[update(2, 0, MemberState::Suspect)]);
     assert_eq!(
         suspected[1],
         sends(1, Message::Ping(probe(0, 2), piggyback)),
-        "the others hear of it"
+        "the suspicion is piggybacked on the next ping"
     );
-    assert_eq!(rig.marks(), ["probe_failed", "member_suspected"]);
-    let confirmed = rig.timer(Timer::Suspicion(NodeId(2))).effects();
-    let says = Effect::Indicate(Opinion::Suspect(NodeId(2)));
+    assert_eq!(harness.marks(), ["probe_failed", "member_suspected"]);
+    let confirmed = harness.timer(Timer::Suspicion(NodeId(2))).effects();
+    let event = Effect::Indicate(DetectorEvent::Suspect(NodeId(2)));
     assert_eq!(
         confirmed,
-        [Effect::Disarm(Timer::Suspicion(NodeId(2))), says]
+        [Effect::Disarm(Timer::Suspicion(NodeId(2))), event]
     );
 }
 
-/// EPFD2: a newer incarnation clears a member, be it suspected or confirmed.
+/// EPFD2: a higher incarnation overrides both `Suspect` and `Confirm`.
 #[test]
-fn a_contradiction_lifts_a_suspicion_and_a_confirmation() {
-    let mut rig = rig(settings());
-    let says = |updates: &[Update]| hears(1, Message::Ack(probe(0, 9), carrying(updates)));
-    rig.indication(says(&[word(3, 0, MemberState::Suspect)]))
+fn refutation_overrides_suspect_and_confirm() {
+    let mut harness = setup(settings());
+    let event =
+        |updates: &[MembershipUpdate]| arrival(1, Message::Ack(probe(0, 9), piggyback_of(updates)));
+    harness
+        .indication(event(&[update(3, 0, MemberState::Suspect)]))
         .effects();
-    let lifted = rig
-        .indication(says(&[word(3, 1, MemberState::Alive)]))
+    let refuted = harness
+        .indication(event(&[update(3, 1, MemberState::Alive)]))
         .effects();
-    assert_eq!(lifted, [Effect::Disarm(Timer::Suspicion(NodeId(3)))]);
-    let failed = rig
-        .indication(says(&[word(3, 1, MemberState::Confirm)]))
+    assert_eq!(refuted, [Effect::Disarm(Timer::Suspicion(NodeId(3)))]);
+    let failed = harness
+        .indication(event(&[update(3, 1, MemberState::Confirm)]))
         .effects();
-    assert_eq!(failed, [Effect::Indicate(Opinion::Suspect(NodeId(3)))]);
-    let back = rig
-        .indication(says(&[word(3, 2, MemberState::Alive)]))
+    assert_eq!(
+        failed,
+        [Effect::Indicate(DetectorEvent::Suspect(NodeId(3)))]
+    );
+    let restored = harness
+        .indication(event(&[update(3, 2, MemberState::Alive)]))
         .effects();
-    assert_eq!(back, [Effect::Indicate(Opinion::Restore(NodeId(3)))]);
+    assert_eq!(
+        restored,
+        [Effect::Indicate(DetectorEvent::Restore(NodeId(3)))]
+    );
 }
 
 #[test]
-fn contradicts_what_is_said_of_itself() {
-    let mut rig = rig(settings());
-    let lie = carrying(&[word(0, 0, MemberState::Suspect)]);
-    let answer = rig
-        .indication(hears(1, Message::Ping(probe(1, 1), lie.clone())))
+fn refutes_suspicion_about_itself() {
+    let mut harness = setup(settings());
+    let false_suspicion = piggyback_of(&[update(0, 0, MemberState::Suspect)]);
+    let response = harness
+        .indication(arrival(
+            1,
+            Message::Ping(probe(1, 1), false_suspicion.clone()),
+        ))
         .effects();
-    let ack = |updates: &[Update]| {
+    let ack = |updates: &[MembershipUpdate]| {
         let incarnation = Incarnation {
-            life: 0,
+            restarts: 0,
             refutations: 1,
         };
         let updates = updates.to_vec();
@@ -183,134 +201,154 @@ fn contradicts_what_is_said_of_itself() {
             ),
         )
     };
-    assert_eq!(answer, [ack(&[word(0, 1, MemberState::Alive)])]);
-    assert_eq!(rig.marks(), ["suspicion_refuted"]);
-    rig.indication(hears(1, Message::Ping(probe(1, 1), lie)))
+    assert_eq!(response, [ack(&[update(0, 1, MemberState::Alive)])]);
+    assert_eq!(harness.marks(), ["suspicion_refuted"]);
+    harness
+        .indication(arrival(1, Message::Ping(probe(1, 1), false_suspicion)))
         .effects();
-    assert_eq!(rig.layer.incarnation.refutations, 1, "that is an old story");
+    assert_eq!(
+        harness.layer.incarnation.refutations, 1,
+        "a stale suspicion is not refuted again"
+    );
 }
 
-/// Whoever is wronged must hear of it, however long ago that was news.
+/// Buddy System: a suspected member is notified even after the update has left the piggyback buffer.
 #[test]
-fn a_suspect_is_told_so_with_every_message() {
-    let mut quiet = settings();
-    quiet.lambda = 0;
-    let mut rig = rig(quiet);
-    let suspect = word(3, 0, MemberState::Suspect);
-    rig.indication(hears(1, Message::Ack(probe(0, 9), carrying(&[suspect]))))
+fn buddy_system_notifies_suspected_member() {
+    let mut no_gossip = settings();
+    no_gossip.lambda = 0;
+    let mut harness = setup(no_gossip);
+    let suspect = update(3, 0, MemberState::Suspect);
+    harness
+        .indication(arrival(
+            1,
+            Message::Ack(probe(0, 9), piggyback_of(&[suspect])),
+        ))
         .effects();
     for _ in 0..100 {
-        let answer = rig
-            .indication(hears(3, Message::Ping(probe(3, 1), carrying(&[]))))
+        let response = harness
+            .indication(arrival(3, Message::Ping(probe(3, 1), piggyback_of(&[]))))
             .effects();
         assert_eq!(
-            answer,
-            [sends(3, Message::Ack(probe(3, 1), carrying(&[suspect])))]
+            response,
+            [sends(
+                3,
+                Message::Ack(probe(3, 1), piggyback_of(&[suspect]))
+            )]
         );
     }
 }
 
-/// Numbers come from the network, and no number may stop the program.
+/// Node IDs and sequence numbers are untrusted input. No value may cause a panic.
 #[test]
-fn nonsense_is_dropped() {
-    let mut rig = rig(settings());
-    let far = NodeId(99);
+fn drops_invalid_messages() {
+    let mut harness = setup(settings());
+    let unknown_node = NodeId(99);
     for msg in [
-        Message::PingRequest(probe(1, 1), far, carrying(&[])),
-        Message::Ack(probe(99, 1), carrying(&[])),
+        Message::PingRequest(probe(1, 1), unknown_node, piggyback_of(&[])),
+        Message::Ack(probe(99, 1), piggyback_of(&[])),
         Message::Ack(
             probe(0, 1_000),
-            carrying(&[word(99, 0, MemberState::Confirm)]),
+            piggyback_of(&[update(99, 0, MemberState::Confirm)]),
         ),
     ] {
-        assert_eq!(rig.indication(hears(1, msg)).effects(), []);
-        assert_eq!(rig.marks(), ["swim_message_dropped"]);
+        assert_eq!(harness.indication(arrival(1, msg)).effects(), []);
+        assert_eq!(harness.marks(), ["swim_message_dropped"]);
     }
 }
 
-/// Das et al. 4.1: who leaves says so, and is neither probed any more nor suspected.
+/// Das et al., §4.1: a member announces that it is leaving, and is then neither probed nor suspected.
 #[test]
-fn who_leaves_is_forgotten() {
-    let mut rig = rig(settings());
-    let farewell = carrying(&[word(0, 0, MemberState::Left)]);
-    let mut leaver = rig.clone();
-    let told = leaver.choices(&[2]).leave().effects();
-    assert_eq!(told, [sends(3, Message::Ping(probe(0, 1), farewell))]);
+fn leaving_member_is_not_probed_or_suspected() {
+    let mut harness = setup(settings());
+    let leave_update = piggyback_of(&[update(0, 0, MemberState::Left)]);
+    let mut leaver = harness.clone();
+    let effects = leaver.choices(&[2]).leave().effects();
+    assert_eq!(
+        effects,
+        [sends(3, Message::Ping(probe(0, 1), leave_update))]
+    );
 
-    let farewell = carrying(&[word(2, 0, MemberState::Left)]);
-    rig.indication(hears(2, Message::Ping(probe(2, 1), farewell)));
-    rig.effects();
-    assert_eq!(rig.choices(&[1]).timer(Timer::Timeout).effects(), []);
-    let next = rig.timer(Timer::Period).effects();
+    let leave_update = piggyback_of(&[update(2, 0, MemberState::Left)]);
+    harness.indication(arrival(2, Message::Ping(probe(2, 1), leave_update)));
+    harness.effects();
+    assert_eq!(harness.choices(&[1]).timer(Timer::Timeout).effects(), []);
+    let next = harness.timer(Timer::Period).effects();
     let is_suspicion = |effect: &Effect<_>| matches!(effect, Effect::Arm(Timer::Suspicion(_), _));
     assert!(!next.iter().any(is_suspicion), "{next:?}");
-    let after = carrying(&[word(2, 0, MemberState::Left)]);
+    let after = piggyback_of(&[update(2, 0, MemberState::Left)]);
     assert_eq!(
         next[0],
         sends(3, Message::Ping(probe(0, 2), after)),
-        "of 1 and 3"
+        "the only candidates are nodes 1 and 3"
     );
 }
 
-/// Whoever was no founder is none to be probed before it is heard of; then it is told all that has changed, and not who else has
-/// not joined yet.
+/// A non-founder is not probed until it joins. It then receives all membership changes, but no records for nodes that
+/// have not joined.
 #[test]
-fn who_joins_is_told_what_has_changed() {
-    let mut rig = Rig::new(Swim::new(settings()));
-    rig.as_node(NodeId(0), 4).env().newcomers = alloc::vec![NodeId(2), NodeId(3)];
-    let first = rig.choices(&[0]).boot().effects();
+fn joining_member_receives_membership_changes() {
+    let mut harness = TestHarness::new(Swim::new(settings()));
+    harness.as_node(NodeId(0), 4).env().late_joiners = alloc::vec![NodeId(2), NodeId(3)];
+    let first = harness.choices(&[0]).boot().effects();
     assert_eq!(
         first[0],
-        sends(1, Message::Ping(probe(0, 1), carrying(&[])))
+        sends(1, Message::Ping(probe(0, 1), piggyback_of(&[])))
     );
-    rig.indication(hears(
+    harness.indication(arrival(
         1,
-        Message::Ack(probe(0, 9), carrying(&[word(1, 0, MemberState::Suspect)])),
+        Message::Ack(
+            probe(0, 9),
+            piggyback_of(&[update(1, 0, MemberState::Suspect)]),
+        ),
     ));
-    rig.effects();
-    let hello = Piggyback {
+    harness.effects();
+    let join = Piggyback {
         incarnation: Incarnation {
-            life: 0,
+            restarts: 0,
             refutations: 1,
         },
         updates: Vec::new(),
     };
-    let answer = rig
-        .indication(hears(2, Message::Ping(probe(2, 1), hello)))
+    let response = harness
+        .indication(arrival(2, Message::Ping(probe(2, 1), join)))
         .effects();
-    let news = carrying(&[word(1, 0, MemberState::Suspect)]);
-    assert_eq!(answer, [sends(2, Message::Ack(probe(2, 1), news))]);
+    let changes = piggyback_of(&[update(1, 0, MemberState::Suspect)]);
+    assert_eq!(response, [sends(2, Message::Ack(probe(2, 1), changes))]);
 }
 
-/// Lifeguard: a member whose probes fail gives others more time, up to a bound, and less again once it hears them.
+/// Lifeguard: failed probes raise the Local Health Multiplier up to its limit, and a successful probe lowers it.
 #[test]
-fn who_hears_nobody_doubts_itself_first() {
-    let mut careful = settings();
-    careful.health = 2;
-    let mut rig = rig(careful);
+fn failed_probes_raise_health_multiplier() {
+    let mut lifeguard = settings();
+    lifeguard.max_health_multiplier = 2;
+    let mut harness = setup(lifeguard);
     for (times, failed) in [(2, 1), (3, 2), (3, 3)] {
-        let armed = rig.choices(&[0]).timer(Timer::Period).effects();
+        let armed = harness.choices(&[0]).timer(Timer::Period).effects();
         assert_eq!(
             armed.last(),
             Some(&Effect::Arm(Timer::Period, MS(100 * times))),
-            "{failed} failed"
+            "after {failed} failed probes"
         );
     }
-    let number = rig.layer.probes;
-    let ack = Message::Ack(probe(0, number), carrying(&[]));
-    rig.indication(hears(1, ack.clone()));
-    rig.indication(hears(1, ack)).effects();
-    assert_eq!(rig.layer.doubt, 1, "a second copy says nothing new");
+    let number = harness.layer.probe_seq;
+    let ack = Message::Ack(probe(0, number), piggyback_of(&[]));
+    harness.indication(arrival(1, ack.clone()));
+    harness.indication(arrival(1, ack)).effects();
+    assert_eq!(
+        harness.layer.health_multiplier, 1,
+        "a duplicate ack does not lower the multiplier again"
+    );
 }
 
-/// Lifeguard: the more members suspect it, the less time a suspect has; each of them counts once.
+/// Lifeguard: each independent suspicion shortens the suspicion timeout, and each reporter counts once.
 #[test]
-fn others_who_suspect_it_too_leave_a_suspect_less_time() {
-    let mut careful = settings();
-    careful.suspicion_max = MS(2_500);
-    let mut rig = Rig::new(Swim::new(careful));
-    rig.as_node(NodeId(0), 9).choices(&[1]).boot().effects();
-    for (by, left) in [
+fn independent_suspicions_shorten_suspicion_timer() {
+    let mut lifeguard = settings();
+    lifeguard.max_suspicion_timeout = MS(2_500);
+    let mut harness = TestHarness::new(Swim::new(lifeguard));
+    harness.as_node(NodeId(0), 9).choices(&[1]).boot().effects();
+    for (reporter, remaining_ms) in [
         (1, Some(2_500)),
         (1, None),
         (4, Some(1_500)),
@@ -318,35 +356,41 @@ fn others_who_suspect_it_too_leave_a_suspect_less_time() {
         (6, Some(500)),
         (7, None),
     ] {
-        let mut suspect = word(3, 0, MemberState::Suspect);
-        suspect.by = NodeId(by);
-        let heard = rig
-            .indication(hears(1, Message::Ack(probe(0, 9), carrying(&[suspect]))))
+        let mut suspect = update(3, 0, MemberState::Suspect);
+        suspect.reporter = NodeId(reporter);
+        let effects = harness
+            .indication(arrival(
+                1,
+                Message::Ack(probe(0, 9), piggyback_of(&[suspect])),
+            ))
             .effects();
-        let armed = left.map(|ms| Effect::Arm(Timer::Suspicion(NodeId(3)), MS(ms)));
-        assert_eq!(heard, Vec::from_iter(armed), "by {by}");
+        let armed = remaining_ms.map(|ms| Effect::Arm(Timer::Suspicion(NodeId(3)), MS(ms)));
+        assert_eq!(effects, Vec::from_iter(armed), "reporter {reporter}");
     }
 }
 
-/// Lifeguard: a proxy that hears nothing says so, and whoever asked it has no reason to doubt itself.
+/// Lifeguard: a proxy that gets no ack sends a nack, which keeps the prober's Local Health Multiplier from rising.
 #[test]
-fn a_proxy_that_hears_nothing_either_speaks_for_who_asked_it() {
-    let mut careful = settings();
-    careful.health = 8;
-    let mut rig = rig(careful);
-    let mut proxy = rig.clone();
-    let asks = Message::PingRequest(probe(1, 7), NodeId(3), carrying(&[]));
-    let asked = proxy.indication(hears(1, asks)).effects();
-    let waits = Timer::Proxy(probe(1, 7));
-    assert_eq!(asked[1], Effect::Arm(waits, MS(24)));
-    let nack = Message::Nack(probe(1, 7), carrying(&[]));
-    assert_eq!(proxy.timer(waits).effects(), [sends(1, nack)]);
+fn nack_keeps_health_multiplier_from_rising() {
+    let mut lifeguard = settings();
+    lifeguard.max_health_multiplier = 8;
+    let mut harness = setup(lifeguard);
+    let mut proxy = harness.clone();
+    let ping_req = Message::PingRequest(probe(1, 7), NodeId(3), piggyback_of(&[]));
+    let effects = proxy.indication(arrival(1, ping_req)).effects();
+    let nack_timer = Timer::Proxy(probe(1, 7));
+    assert_eq!(effects[1], Effect::Arm(nack_timer, MS(24)));
+    let nack = Message::Nack(probe(1, 7), piggyback_of(&[]));
+    assert_eq!(proxy.timer(nack_timer).effects(), [sends(1, nack)]);
 
-    rig.choices(&[1, 0]).timer(Timer::Timeout).effects();
-    let mut alone = rig.clone();
-    alone.timer(Timer::Period).effects();
-    assert_eq!(alone.layer.doubt, 1, "nobody has said anything");
-    rig.indication(hears(3, Message::Nack(probe(0, 1), carrying(&[]))));
-    rig.timer(Timer::Period).effects();
-    assert_eq!(rig.layer.doubt, 0);
+    harness.choices(&[1, 0]).timer(Timer::Timeout).effects();
+    let mut without_nack = harness.clone();
+    without_nack.timer(Timer::Period).effects();
+    assert_eq!(
+        without_nack.layer.health_multiplier, 1,
+        "a missing nack raises the multiplier"
+    );
+    harness.indication(arrival(3, Message::Nack(probe(0, 1), piggyback_of(&[]))));
+    harness.timer(Timer::Period).effects();
+    assert_eq!(harness.layer.health_multiplier, 0);
 }

@@ -1,17 +1,19 @@
-//! The updates that a member piggybacks on its messages (Das et al. 2002, §4.1): each is sent a limited number of times.
+//! The buffer of membership updates to piggyback (Das et al. 2002, §4.1). Each update is sent a limited number of
+//! times.
 
 use alloc::vec::Vec;
 
-use super::message::Update;
+use super::message::MembershipUpdate;
 
-/// Updates that have not been sent often enough, at most one for each member. Those that were sent least often come first.
+/// Updates that have not reached their transmission limit, at most one per member. Updates with the fewest
+/// transmissions come first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct UpdateBuffer(Vec<BufferedUpdate>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct BufferedUpdate {
-    update: Update,
-    told: u32,
+    update: MembershipUpdate,
+    transmissions: u32,
 }
 
 impl UpdateBuffer {
@@ -19,29 +21,37 @@ impl UpdateBuffer {
         UpdateBuffer(Vec::new())
     }
 
-    /// Takes an update in place of what there was to tell of the same member.
-    pub(super) fn add(&mut self, update: Update) {
+    /// Adds an update, replacing any buffered update about the same member.
+    pub(super) fn add(&mut self, update: MembershipUpdate) {
         self.0
             .retain(|buffered| buffered.update.member != update.member);
-        self.0.insert(0, BufferedUpdate { update, told: 0 });
+        self.0.insert(
+            0,
+            BufferedUpdate {
+                update,
+                transmissions: 0,
+            },
+        );
     }
 
-    /// What rides along on one message: at most `most` updates, none of them more than `times` times in all.
-    pub(super) fn tell(&mut self, most: u32, times: u32) -> Vec<Update> {
-        let most = self.0.len().min(most as usize);
-        let told = &mut self.0[..most];
-        let updates = told.iter().map(|buffered| buffered.update).collect();
-        for buffered in told {
-            buffered.told += 1;
+    /// Returns up to `max_updates` updates to piggyback on one message. Removes updates that have now been sent `limit`
+    /// times.
+    pub(super) fn next_batch(&mut self, max_updates: u32, limit: u32) -> Vec<MembershipUpdate> {
+        let max_updates = self.0.len().min(max_updates as usize);
+        let selected = &mut self.0[..max_updates];
+        let updates = selected.iter().map(|buffered| buffered.update).collect();
+        for buffered in selected {
+            buffered.transmissions += 1;
         }
-        self.0.retain(|buffered| buffered.told < times);
-        self.0.sort_by_key(|buffered| buffered.told);
+        self.0.retain(|buffered| buffered.transmissions < limit);
+        self.0.sort_by_key(|buffered| buffered.transmissions);
         updates
     }
 }
 
-/// How often an update is told in a group of `nodes`: λ times the number of binary digits of `nodes`, about λ·log₂ n.
-pub(super) const fn times(lambda: u32, nodes: u32) -> u32 {
+/// Returns the number of times that an update is sent in a group of size `nodes`: λ times the bit length of `nodes`, or
+/// about λ·log₂ n.
+pub(super) const fn transmission_limit(lambda: u32, nodes: u32) -> u32 {
     lambda.saturating_mul(u32::BITS - nodes.leading_zeros())
 }
 
@@ -52,37 +62,41 @@ mod tests {
     use super::super::message::MemberRecord;
     use super::*;
 
-    fn about(member: u32) -> Update {
-        Update {
+    fn update_about(member: u32) -> MembershipUpdate {
+        MembershipUpdate {
             member: NodeId(member),
             record: MemberRecord::default(),
-            by: NodeId(0),
+            reporter: NodeId(0),
         }
     }
 
     #[test]
-    fn tells_each_update_so_often_and_the_least_told_first() {
+    fn prefers_least_sent_updates_until_limit() {
         let mut buffer = UpdateBuffer::new();
-        buffer.add(about(1));
-        buffer.add(about(2));
-        assert_eq!(buffer.tell(1, 2), [about(2)]);
-        assert_eq!(buffer.tell(1, 2), [about(1)], "it was told less often");
-        assert_eq!(buffer.tell(9, 2), [about(1), about(2)]);
-        assert_eq!(buffer.tell(9, 2), []);
+        buffer.add(update_about(1));
+        buffer.add(update_about(2));
+        assert_eq!(buffer.next_batch(1, 2), [update_about(2)]);
+        assert_eq!(
+            buffer.next_batch(1, 2),
+            [update_about(1)],
+            "the update with fewer transmissions comes first"
+        );
+        assert_eq!(buffer.next_batch(9, 2), [update_about(1), update_about(2)]);
+        assert_eq!(buffer.next_batch(9, 2), []);
     }
 
     #[test]
-    fn a_newer_word_about_a_member_takes_the_place_of_the_older() {
+    fn newer_update_replaces_older() {
         let mut buffer = UpdateBuffer::new();
         for _ in 0..1_000 {
-            buffer.add(about(1));
+            buffer.add(update_about(1));
         }
         assert_eq!(buffer.0.len(), 1);
     }
 
     #[test]
-    fn the_logarithm_is_that_of_whole_numbers() {
-        let digits = [1, 2, 3, 4, 1_000, 1_024].map(|nodes| times(1, nodes));
+    fn transmission_limit_uses_bit_length() {
+        let digits = [1, 2, 3, 4, 1_000, 1_024].map(|nodes| transmission_limit(1, nodes));
         assert_eq!(digits, [1, 2, 2, 3, 10, 11]);
     }
 }

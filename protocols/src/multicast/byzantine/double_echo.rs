@@ -1,42 +1,52 @@
-//! Authenticated double echo, Bracha's broadcast: deliver what a quorum says that a quorum has heard.
+//! Authenticated Double-Echo Broadcast (Bracha's reliable broadcast). A process sends `Ready` after a quorum of `Echo`
+//! messages and delivers after more than 2f `Ready` messages.
 //!
-//! Source: Bracha, *Asynchronous Byzantine agreement protocols* (1987); Cachin, Guerraoui, Rodrigues, Alg. 3.18. Needs
-//! authenticated links, offers Byzantine reliable broadcast (BRB1 to BRB5). Cost: (N−1)(2N+1) messages a cast, three message
-//! delays (fewer with f = 0). Model: asynchronous, f traitors, N > 3f.
-//! Totality rests on the amplification: who delivers has heard more than 2f, so everybody hears more than f correct ones
-//! in the end, and joins them. With N = 3f, or a smaller quorum, it fails as authenticated echo does.
-//! Memory: as there, a message that was delivered takes a few bits, and what traitors begin in vain stays.
+//! Source: Bracha, *Asynchronous Byzantine agreement protocols* (1987); Cachin, Guerraoui and Rodrigues, Alg. 3.18.
+//! Uses authenticated links. Implements Byzantine reliable broadcast (BRB1 to BRB5).
+//!
+//! Cost: (N−1)(2N+1) messages per broadcast and three message delays (fewer if f = 0).
+//!
+//! Model: asynchronous, f Byzantine processes, N > 3f.
+//!
+//! Totality relies on the amplification step. A process that delivers has received more than 2f `Ready` messages, and
+//! more than f of them came from correct processes. Every correct process eventually receives those and sends `Ready`
+//! too.
+//!
+//! Limitations: with N = 3f or a smaller quorum, the algorithm fails in the same way as authenticated echo broadcast.
+//!
+//! Memory: a delivered message takes a few bits. State for an instance that never completes is kept forever, and
+//! Byzantine processes can start any number of instances.
 
 use core::fmt;
 
-use abstractions::multicast::{ByzantineReliable, Cast, Deliver, Multicast};
+use abstractions::multicast::{Broadcast, ByzantineReliable, Deliver, Multicast};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use super::first_half::FirstHalf;
 use super::quorums::Quorums;
+use super::send_phase::SendPhase;
 use super::votes::Votes;
 
-/// What the layer puts on the wire.
+/// A wire message of double-echo broadcast.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum DoubleEchoMessage<P> {
-    /// The caster says what it casts.
+    /// The sender's initial message.
     Send {
-        /// Which of its messages.
+        /// ID of the broadcast.
         id: MsgId,
-        /// What it says.
+        /// The application payload.
         payload: P,
     },
-    /// A process says what the caster told it.
+    /// An echo of the sender's `Send` message.
     Echo {
-        /// Which message.
+        /// ID of the broadcast.
         id: MsgId,
-        /// What the caster said, as far as this process knows.
+        /// The payload that the echoing process received from the sender.
         payload: P,
     },
-    /// A process says that no other payload can get a quorum any more.
+    /// An announcement that no other payload can reach a quorum.
     Ready {
-        /// Which message.
+        /// ID of the broadcast.
         id: MsgId,
         /// The only payload that can be delivered.
         payload: P,
@@ -53,35 +63,35 @@ impl<P: fmt::Display> fmt::Display for DoubleEchoMessage<P> {
     }
 }
 
-/// Whether a process is ready because more than f others are.
+/// Controls the amplification step, in which a process sends `Ready` after it receives more than f `Ready` messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Amplification {
-    /// As published.
+    /// Amplification is enabled, as published.
     On,
-    /// A lesson: a caster that leaves some out lets some deliver and others never.
+    /// Amplification is disabled, for teaching. A sender that omits some receivers can then violate totality.
     Off,
 }
 
-/// One node.
+/// The double-echo broadcast layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct DoubleEcho<P> {
     quorums: Quorums,
     amplification: Amplification,
-    first_half: FirstHalf,
-    /// It is ready for a message when they are settled, and says so once.
+    send_phase: SendPhase,
+    /// Received `Echo` votes. An instance is closed when this process sends `Ready` (`sentready` in the book).
     echoes: Votes<P>,
-    /// When they are settled it has delivered the message.
+    /// Received `Ready` votes. An instance is closed when this process delivers.
     readies: Votes<P>,
 }
 
 impl<P> DoubleEcho<P> {
-    /// A node that has heard nothing.
+    /// Creates the layer with the given quorum sizes.
     #[must_use]
     pub const fn new(quorums: Quorums, amplification: Amplification) -> Self {
         DoubleEcho {
             quorums,
             amplification,
-            first_half: FirstHalf::new(),
+            send_phase: SendPhase::new(),
             echoes: Votes::new(),
             readies: Votes::new(),
         }
@@ -90,14 +100,14 @@ impl<P> DoubleEcho<P> {
 
 impl<P: Payload> Protocol for DoubleEcho<P> {
     type Offers = Multicast<P, ByzantineReliable>;
-    type Needs = Link<DoubleEchoMessage<P>, Authentic>;
+    type Needs = Link<DoubleEchoMessage<P>, Authenticated>;
     type Timer = Never;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Cast(payload)) => self.on_cast(payload, fx),
+            Event::Request(Broadcast(payload)) => self.on_broadcast(payload, fx),
             Event::Indication(Arrival { from, msg }) => match msg {
                 DoubleEchoMessage::Send { id, payload } => self.on_send(from, id, payload, fx),
                 DoubleEchoMessage::Echo { id, payload } => self.on_echo(from, id, payload, fx),
@@ -109,34 +119,34 @@ impl<P: Payload> Protocol for DoubleEcho<P> {
 }
 
 impl<P: Payload> DoubleEcho<P> {
-    fn on_cast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
-        let id = self.first_half.cast(fx.me());
+    fn on_broadcast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
+        let id = self.send_phase.next_id(fx.me());
         fx.send(Group::All, DoubleEchoMessage::Send { id, payload });
     }
 
     fn on_send(&mut self, from: NodeId, id: MsgId, payload: P, fx: &mut impl Effects<Self>) {
-        if self.first_half.is_to_echo(from, id, fx) {
+        if self.send_phase.accept_send(from, id, fx) {
             fx.send(Group::All, DoubleEchoMessage::Echo { id, payload });
         }
     }
 
     fn on_echo(&mut self, from: NodeId, id: MsgId, payload: P, fx: &mut impl Effects<Self>) {
         let count = self.echoes.add(from, id, &payload, fx);
-        if count >= Some(self.quorums.echoes(fx.nodes())) {
-            self.be_ready(id, payload, fx);
+        if count >= Some(self.quorums.echo_quorum(fx.nodes())) {
+            self.send_ready(id, payload, fx);
         }
     }
 
     fn on_ready(&mut self, from: NodeId, id: MsgId, payload: P, fx: &mut impl Effects<Self>) {
         let nodes = fx.nodes();
         let count = self.readies.add(from, id, &payload, fx);
-        let joins = self.amplification == Amplification::On && !self.echoes.is_settled(id);
-        if joins && count >= Some(self.quorums.one_correct(nodes)) {
+        let may_amplify = self.amplification == Amplification::On && !self.echoes.is_closed(id);
+        if may_amplify && count >= Some(self.quorums.amplification_threshold(nodes)) {
             fx.mark("ready_amplified");
-            self.be_ready(id, payload.clone(), fx);
+            self.send_ready(id, payload.clone(), fx);
         }
-        if count >= Some(self.quorums.readies(nodes)) {
-            self.readies.settle(id);
+        if count >= Some(self.quorums.ready_quorum(nodes)) {
+            self.readies.close(id);
             fx.indicate(Deliver {
                 origin: id.origin,
                 payload,
@@ -144,8 +154,8 @@ impl<P: Payload> DoubleEcho<P> {
         }
     }
 
-    fn be_ready(&mut self, id: MsgId, payload: P, fx: &mut impl Effects<Self>) {
-        self.echoes.settle(id);
+    fn send_ready(&mut self, id: MsgId, payload: P, fx: &mut impl Effects<Self>) {
+        self.echoes.close(id);
         fx.send(Group::All, DoubleEchoMessage::Ready { id, payload });
     }
 }
@@ -154,7 +164,7 @@ impl<P: Payload> DoubleEcho<P> {
 mod tests {
     use super::*;
     use alloc::vec::Vec;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
     type Layer = DoubleEcho<u8>;
     type Message = DoubleEchoMessage<u8>;
@@ -164,16 +174,18 @@ mod tests {
         seq: 0,
     };
 
-    /// Process 0 of 4, of which one may be a traitor: three echoes make ready, two ready ones too, three deliver.
-    fn rig(amplification: Amplification) -> Rig<Layer> {
-        let mut rig = Rig::new(DoubleEcho::new(Quorums::new(None, None), amplification));
-        rig.as_node(NodeId(0), 4).boot();
-        rig
+    /// Returns a harness for process 0 of 4 with f = 1. Three `Echo` or two `Ready` messages trigger `Ready`, and three
+    /// `Ready` messages trigger delivery.
+    fn setup(amplification: Amplification) -> TestHarness<Layer> {
+        let mut harness =
+            TestHarness::new(DoubleEcho::new(Quorums::new(None, None), amplification));
+        harness.as_node(NodeId(0), 4).boot();
+        harness
     }
 
-    fn hear(rig: &mut Rig<Layer>, from: u32, msg: Message) -> Vec<Effect<Layer>> {
+    fn receive(harness: &mut TestHarness<Layer>, from: u32, msg: Message) -> Vec<Effect<Layer>> {
         let from = NodeId(from);
-        rig.indication(Arrival { from, msg }).effects()
+        harness.indication(Arrival { from, msg }).effects()
     }
 
     fn send(payload: u8) -> Message {
@@ -203,84 +215,97 @@ mod tests {
     }
 
     #[test]
-    fn says_each_of_the_three_once() {
-        let mut rig = rig(Amplification::On);
-        assert_eq!(hear(&mut rig, 1, send(7)), [to_all(echo(7))]);
-        assert_eq!(hear(&mut rig, 1, send(8)), []);
-        assert_eq!(hear(&mut rig, 0, echo(7)), []);
-        assert_eq!(hear(&mut rig, 1, echo(8)), []);
-        assert_eq!(hear(&mut rig, 2, echo(7)), []);
-        assert_eq!(hear(&mut rig, 3, echo(7)), [to_all(ready(7))]);
-        assert_eq!(hear(&mut rig, 0, ready(7)), []);
-        assert_eq!(hear(&mut rig, 1, ready(7)), [], "it is ready already");
-        assert_eq!(hear(&mut rig, 1, ready(7)), [], "it has voted");
-        assert_eq!(hear(&mut rig, 2, ready(7)), [delivery(7)]);
-        assert_eq!(hear(&mut rig, 3, ready(7)), []);
-        assert_eq!(rig.marks(), [""; 0]);
+    fn echoes_sends_ready_and_delivers_once() {
+        let mut harness = setup(Amplification::On);
+        assert_eq!(receive(&mut harness, 1, send(7)), [to_all(echo(7))]);
+        assert_eq!(receive(&mut harness, 1, send(8)), []);
+        assert_eq!(receive(&mut harness, 0, echo(7)), []);
+        assert_eq!(receive(&mut harness, 1, echo(8)), []);
+        assert_eq!(receive(&mut harness, 2, echo(7)), []);
+        assert_eq!(receive(&mut harness, 3, echo(7)), [to_all(ready(7))]);
+        assert_eq!(receive(&mut harness, 0, ready(7)), []);
+        assert_eq!(
+            receive(&mut harness, 1, ready(7)),
+            [],
+            "Ready was already sent"
+        );
+        assert_eq!(
+            receive(&mut harness, 1, ready(7)),
+            [],
+            "a duplicate vote is ignored"
+        );
+        assert_eq!(receive(&mut harness, 2, ready(7)), [delivery(7)]);
+        assert_eq!(receive(&mut harness, 3, ready(7)), []);
+        assert_eq!(harness.marks(), [""; 0]);
     }
 
-    /// BRB5 Totality: a correct process among f+1 is ready, so it can be joined without an echo of its own.
+    /// BRB5 Totality: f+1 `Ready` messages include one from a correct process, so a process can send `Ready` without an
+    /// echo quorum.
     #[test]
-    fn joins_more_than_f_who_are_ready() {
-        let mut rig = rig(Amplification::On);
-        assert_eq!(hear(&mut rig, 1, ready(8)), []);
-        assert_eq!(hear(&mut rig, 2, ready(7)), []);
-        assert_eq!(hear(&mut rig, 3, ready(7)), [to_all(ready(7))]);
-        assert_eq!(rig.marks(), ["ready_amplified"]);
-        assert_eq!(hear(&mut rig, 0, ready(7)), [delivery(7)]);
+    fn amplifies_after_f_plus_one_ready_messages() {
+        let mut harness = setup(Amplification::On);
+        assert_eq!(receive(&mut harness, 1, ready(8)), []);
+        assert_eq!(receive(&mut harness, 2, ready(7)), []);
+        assert_eq!(receive(&mut harness, 3, ready(7)), [to_all(ready(7))]);
+        assert_eq!(harness.marks(), ["ready_amplified"]);
+        assert_eq!(receive(&mut harness, 0, ready(7)), [delivery(7)]);
         for from in 0..4 {
-            assert_eq!(hear(&mut rig, from, echo(8)), [], "it has said so");
+            assert_eq!(
+                receive(&mut harness, from, echo(8)),
+                [],
+                "Ready was already sent"
+            );
         }
     }
 
     #[test]
-    fn without_amplification_nobody_is_joined() {
-        let mut rig = rig(Amplification::Off);
-        assert_eq!(hear(&mut rig, 2, ready(7)), []);
-        assert_eq!(hear(&mut rig, 3, ready(7)), []);
-        assert_eq!(hear(&mut rig, 1, ready(7)), [delivery(7)]);
-        // It still owes its own to the others.
+    fn ready_requires_echo_quorum_without_amplification() {
+        let mut harness = setup(Amplification::Off);
+        assert_eq!(receive(&mut harness, 2, ready(7)), []);
+        assert_eq!(receive(&mut harness, 3, ready(7)), []);
+        assert_eq!(receive(&mut harness, 1, ready(7)), [delivery(7)]);
+        // The process has delivered but must still send `Ready` for the others.
         for from in 1..3 {
-            assert_eq!(hear(&mut rig, from, echo(7)), []);
+            assert_eq!(receive(&mut harness, from, echo(7)), []);
         }
-        assert_eq!(hear(&mut rig, 3, echo(7)), [to_all(ready(7))]);
+        assert_eq!(receive(&mut harness, 3, echo(7)), [to_all(ready(7))]);
     }
 
     #[test]
-    fn what_is_out_of_place_is_dropped() {
-        let mut rig = rig(Amplification::On);
-        assert_eq!(hear(&mut rig, 2, send(7)), []);
+    fn drops_messages_with_invalid_origin() {
+        let mut harness = setup(Amplification::On);
+        assert_eq!(receive(&mut harness, 2, send(7)), []);
         let id = MsgId {
             origin: NodeId(4),
             seq: 0,
         };
         let payload = 7;
         assert_eq!(
-            hear(&mut rig, 2, DoubleEchoMessage::Echo { id, payload }),
+            receive(&mut harness, 2, DoubleEchoMessage::Echo { id, payload }),
             []
         );
         assert_eq!(
-            hear(&mut rig, 2, DoubleEchoMessage::Ready { id, payload }),
+            receive(&mut harness, 2, DoubleEchoMessage::Ready { id, payload }),
             []
         );
         let marks = ["not_from_its_origin", "no_such_origin", "no_such_origin"];
-        assert_eq!(rig.marks(), marks);
-        assert_eq!(hear(&mut rig, 1, send(7)), [to_all(echo(7))]);
+        assert_eq!(harness.marks(), marks);
+        assert_eq!(receive(&mut harness, 1, send(7)), [to_all(echo(7))]);
     }
 
     #[test]
-    fn forgets_the_votes_on_what_is_settled() {
-        let mut rig = rig(Amplification::On);
-        hear(&mut rig, 1, send(7));
+    fn discards_votes_after_delivery() {
+        let mut harness = setup(Amplification::On);
+        receive(&mut harness, 1, send(7));
         for msg in [echo(7), ready(7)] {
             for from in 0..4 {
-                hear(&mut rig, from, msg.clone());
+                receive(&mut harness, from, msg.clone());
             }
         }
-        let mut settled = DoubleEcho::new(Quorums::new(None, None), Amplification::On);
-        settled.first_half.echoed.insert(ID);
-        settled.echoes.settle(ID);
-        settled.readies.settle(ID);
-        assert_eq!(rig.layer, settled);
+        let mut expected = DoubleEcho::new(Quorums::new(None, None), Amplification::On);
+        expected.send_phase.sent_echo.insert(ID);
+        expected.echoes.close(ID);
+        expected.readies.close(ID);
+        assert_eq!(harness.layer, expected);
     }
 }

@@ -1,37 +1,45 @@
-//! Authenticated echo broadcast: deliver what a quorum says it has heard.
+//! Authenticated Echo Broadcast. A process delivers a payload once a Byzantine quorum has echoed it.
 //!
-//! Source: Cachin, Guerraoui, Rodrigues, Alg. 3.16. Needs authenticated links, offers Byzantine consistent broadcast (BCB1 to
-//! BCB4). Cost: N²−1 messages a cast, two message delays. Model: asynchronous, f traitors, N > 3f.
-//! Not reliable: a caster that leaves some out lets some deliver and others never (no totality). With N = 3f a quorum
-//! is more than those who answer, and nothing is delivered at all; with a smaller one the caster can lie to two halves.
-//! Memory: a message that was delivered takes a few bits; one that never gets a quorum is kept, and traitors can begin as many
-//! of those as they like: the algorithm sets no bound.
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.16. Uses authenticated links. Implements Byzantine consistent
+//! broadcast (BCB1 to BCB4).
+//!
+//! Cost: N²−1 messages per broadcast and two message delays.
+//!
+//! Model: asynchronous, f Byzantine processes, N > 3f.
+//!
+//! Limitations: there is no totality. If the sender omits some receivers, some correct processes may deliver while
+//! others never do. With N = 3f, the correct processes alone do not form a quorum, so silent Byzantine processes block
+//! all delivery. With a smaller quorum, an equivocating sender can make two halves of the group deliver different
+//! payloads.
+//!
+//! Memory: a delivered message takes a few bits. State for an instance that never reaches a quorum is kept forever. The
+//! algorithm does not limit how many instances Byzantine processes can start.
 
 use core::fmt;
 
-use abstractions::multicast::{Cast, Consistent, Deliver, Multicast};
+use abstractions::multicast::{Broadcast, Consistent, Deliver, Multicast};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use super::first_half::FirstHalf;
 use super::quorums::Quorums;
+use super::send_phase::SendPhase;
 use super::votes::Votes;
 
-/// What the layer puts on the wire.
+/// A wire message of authenticated echo broadcast.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum EchoMessage<P> {
-    /// The caster says what it casts.
+    /// The sender's initial message.
     Send {
-        /// Which of its messages.
+        /// ID of the broadcast.
         id: MsgId,
-        /// What it says.
+        /// The application payload.
         payload: P,
     },
-    /// A process says what the caster told it.
+    /// An echo of the sender's `Send` message.
     Echo {
-        /// Which message.
+        /// ID of the broadcast.
         id: MsgId,
-        /// What the caster said, as far as this process knows.
+        /// The payload that the echoing process received from the sender.
         payload: P,
     },
 }
@@ -45,22 +53,22 @@ impl<P: fmt::Display> fmt::Display for EchoMessage<P> {
     }
 }
 
-/// One node.
+/// The authenticated echo broadcast layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct AuthenticatedEcho<P> {
     quorums: Quorums,
-    first_half: FirstHalf,
-    /// What has a quorum of them is delivered.
+    send_phase: SendPhase,
+    /// Received `Echo` votes. A payload is delivered when it reaches a quorum.
     echoes: Votes<P>,
 }
 
 impl<P> AuthenticatedEcho<P> {
-    /// A node that has heard nothing.
+    /// Creates the layer with the given quorum sizes.
     #[must_use]
     pub const fn new(quorums: Quorums) -> Self {
         AuthenticatedEcho {
             quorums,
-            first_half: FirstHalf::new(),
+            send_phase: SendPhase::new(),
             echoes: Votes::new(),
         }
     }
@@ -68,14 +76,14 @@ impl<P> AuthenticatedEcho<P> {
 
 impl<P: Payload> Protocol for AuthenticatedEcho<P> {
     type Offers = Multicast<P, Consistent>;
-    type Needs = Link<EchoMessage<P>, Authentic>;
+    type Needs = Link<EchoMessage<P>, Authenticated>;
     type Timer = Never;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Cast(payload)) => self.on_cast(payload, fx),
+            Event::Request(Broadcast(payload)) => self.on_broadcast(payload, fx),
             Event::Indication(Arrival { from, msg }) => match msg {
                 EchoMessage::Send { id, payload } => self.on_send(from, id, payload, fx),
                 EchoMessage::Echo { id, payload } => self.on_echo(from, id, payload, fx),
@@ -86,21 +94,21 @@ impl<P: Payload> Protocol for AuthenticatedEcho<P> {
 }
 
 impl<P: Payload> AuthenticatedEcho<P> {
-    fn on_cast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
-        let id = self.first_half.cast(fx.me());
+    fn on_broadcast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
+        let id = self.send_phase.next_id(fx.me());
         fx.send(Group::All, EchoMessage::Send { id, payload });
     }
 
     fn on_send(&mut self, from: NodeId, id: MsgId, payload: P, fx: &mut impl Effects<Self>) {
-        if self.first_half.is_to_echo(from, id, fx) {
+        if self.send_phase.accept_send(from, id, fx) {
             fx.send(Group::All, EchoMessage::Echo { id, payload });
         }
     }
 
     fn on_echo(&mut self, from: NodeId, id: MsgId, payload: P, fx: &mut impl Effects<Self>) {
         let count = self.echoes.add(from, id, &payload, fx);
-        if count >= Some(self.quorums.echoes(fx.nodes())) {
-            self.echoes.settle(id);
+        if count >= Some(self.quorums.echo_quorum(fx.nodes())) {
+            self.echoes.close(id);
             fx.indicate(Deliver {
                 origin: id.origin,
                 payload,
@@ -113,7 +121,7 @@ impl<P: Payload> AuthenticatedEcho<P> {
 mod tests {
     use super::*;
     use alloc::vec::Vec;
-    use sim_core::kernel::rig::Rig;
+    use sim_core::kernel::test_harness::TestHarness;
 
     type Layer = AuthenticatedEcho<u8>;
 
@@ -124,23 +132,33 @@ mod tests {
         }
     }
 
-    /// Process 0 of 4, of which one may be a traitor.
-    fn rig() -> Rig<Layer> {
-        let mut rig = Rig::new(AuthenticatedEcho::new(Quorums::new(None, None)));
-        rig.as_node(NodeId(0), 4).boot();
-        rig
+    /// Returns a harness for process 0 of 4 with f = 1.
+    fn setup() -> TestHarness<Layer> {
+        let mut harness = TestHarness::new(AuthenticatedEcho::new(Quorums::new(None, None)));
+        harness.as_node(NodeId(0), 4).boot();
+        harness
     }
 
-    fn send(rig: &mut Rig<Layer>, from: u32, id: MsgId, payload: u8) -> Vec<Effect<Layer>> {
+    fn send(
+        harness: &mut TestHarness<Layer>,
+        from: u32,
+        id: MsgId,
+        payload: u8,
+    ) -> Vec<Effect<Layer>> {
         let msg = EchoMessage::Send { id, payload };
         let from = NodeId(from);
-        rig.indication(Arrival { from, msg }).effects()
+        harness.indication(Arrival { from, msg }).effects()
     }
 
-    fn echo(rig: &mut Rig<Layer>, from: u32, id: MsgId, payload: u8) -> Vec<Effect<Layer>> {
+    fn echo(
+        harness: &mut TestHarness<Layer>,
+        from: u32,
+        id: MsgId,
+        payload: u8,
+    ) -> Vec<Effect<Layer>> {
         let msg = EchoMessage::Echo { id, payload };
         let from = NodeId(from);
-        rig.indication(Arrival { from, msg }).effects()
+        harness.indication(Arrival { from, msg }).effects()
     }
 
     fn to_all(msg: EchoMessage<u8>) -> Effect<Layer> {
@@ -158,66 +176,75 @@ mod tests {
     }
 
     #[test]
-    fn casts_have_names_of_their_own() {
-        let mut rig = rig();
+    fn broadcasts_get_unique_ids() {
+        let mut harness = setup();
         for (seq, payload) in [(0, 7), (1, 7)] {
             let id = id(0, seq);
-            let sent = rig.request(Cast(payload)).effects();
+            let sent = harness.request(Broadcast(payload)).effects();
             assert_eq!(sent, [to_all(EchoMessage::Send { id, payload })]);
         }
     }
 
-    /// Else a caster could have a process vote for both of its lies.
+    /// Otherwise an equivocating sender could collect votes for two payloads from one process.
     #[test]
-    fn echoes_once_whatever_it_is_told_first() {
-        let (mut rig, id) = (rig(), id(1, 0));
+    fn echoes_only_the_first_send() {
+        let (mut harness, id) = (setup(), id(1, 0));
         let payload = 7;
         assert_eq!(
-            send(&mut rig, 1, id, payload),
+            send(&mut harness, 1, id, payload),
             [to_all(EchoMessage::Echo { id, payload })]
         );
-        assert_eq!(send(&mut rig, 1, id, 8), []);
-        assert_eq!(send(&mut rig, 1, id, payload), []);
+        assert_eq!(send(&mut harness, 1, id, 8), []);
+        assert_eq!(send(&mut harness, 1, id, payload), []);
     }
 
-    /// BCB3 Integrity: what the link says of the sender is all there is to go by.
+    /// BCB3 Integrity: the authenticated link is the only evidence of the sender's identity.
     #[test]
-    fn nobody_casts_in_the_name_of_another() {
-        let mut rig = rig();
-        assert_eq!(send(&mut rig, 2, id(1, 0), 7), []);
-        assert_eq!(rig.marks(), ["not_from_its_origin"]);
-        assert_eq!(send(&mut rig, 1, id(1, 0), 8).len(), 1, "it may itself");
-        assert_eq!(echo(&mut rig, 2, id(4, 0), 7), []);
-        assert_eq!(rig.marks(), ["no_such_origin"]);
+    fn rejects_spoofed_origin() {
+        let mut harness = setup();
+        assert_eq!(send(&mut harness, 2, id(1, 0), 7), []);
+        assert_eq!(harness.marks(), ["not_from_its_origin"]);
+        assert_eq!(
+            send(&mut harness, 1, id(1, 0), 8).len(),
+            1,
+            "the real origin is accepted"
+        );
+        assert_eq!(echo(&mut harness, 2, id(4, 0), 7), []);
+        assert_eq!(harness.marks(), ["no_such_origin"]);
     }
 
     #[test]
     fn delivers_once_at_a_quorum_for_one_payload() {
-        let (mut rig, id) = (rig(), id(1, 0));
-        assert_eq!(echo(&mut rig, 0, id, 7), []);
-        assert_eq!(echo(&mut rig, 1, id, 8), []);
-        assert_eq!(echo(&mut rig, 2, id, 7), []);
-        assert_eq!(echo(&mut rig, 2, id, 7), [], "it has voted");
-        assert_eq!(echo(&mut rig, 1, id, 7), [], "it cannot change its mind");
-        assert_eq!(echo(&mut rig, 3, id, 7), [delivery(1, 7)]);
-        assert_eq!(echo(&mut rig, 3, id, 7), []);
+        let (mut harness, id) = (setup(), id(1, 0));
+        assert_eq!(echo(&mut harness, 0, id, 7), []);
+        assert_eq!(echo(&mut harness, 1, id, 8), []);
+        assert_eq!(echo(&mut harness, 2, id, 7), []);
+        assert_eq!(
+            echo(&mut harness, 2, id, 7),
+            [],
+            "a duplicate vote is ignored"
+        );
+        assert_eq!(echo(&mut harness, 1, id, 7), [], "a vote cannot be changed");
+        assert_eq!(echo(&mut harness, 3, id, 7), [delivery(1, 7)]);
+        assert_eq!(echo(&mut harness, 3, id, 7), []);
     }
 
-    /// What was delivered takes bits; late echoes do not begin it anew. And it is still echoed, for those who wait.
+    /// Only the ID of a delivered message is kept, and late echoes do not recreate its state. The message is still
+    /// echoed, because other processes may need the vote.
     #[test]
-    fn forgets_the_echoes_of_what_it_has_delivered() {
-        let mut rig = rig();
+    fn discards_echoes_after_delivery() {
+        let mut harness = setup();
         for seq in 0..100 {
             for from in 0..4 {
-                echo(&mut rig, from, id(1, seq), 7);
+                echo(&mut harness, from, id(1, seq), 7);
             }
-            assert_eq!(send(&mut rig, 1, id(1, seq), 7).len(), 1);
+            assert_eq!(send(&mut harness, 1, id(1, seq), 7).len(), 1);
         }
-        let mut settled = AuthenticatedEcho::new(Quorums::new(None, None));
+        let mut expected = AuthenticatedEcho::new(Quorums::new(None, None));
         for seq in 0..100 {
-            settled.first_half.echoed.insert(id(1, seq));
-            settled.echoes.settle(id(1, seq));
+            expected.send_phase.sent_echo.insert(id(1, seq));
+            expected.echoes.close(id(1, seq));
         }
-        assert_eq!(rig.layer, settled);
+        assert_eq!(harness.layer, expected);
     }
 }

@@ -1,16 +1,17 @@
-//! Multicasts that traitors cannot divide: the Byzantine broadcasts of CGR 3.10 and 3.11.
+//! Byzantine consistent broadcast and Byzantine reliable broadcast (Cachin, Guerraoui and Rodrigues, §3.10 and §3.11).
 //!
-//! A caster that lies tells different processes different things under one name. What it said is therefore settled by
-//! everybody telling everybody what they heard, and by two quorums having a correct process in common.
+//! A Byzantine sender can equivocate, that is, send different payloads to different processes under the same message
+//! ID. To prevent conflicting deliveries, each process echoes the payload that it received, and delivery requires a
+//! quorum of echoes. Any two quorums intersect in a correct process, so at most one payload reaches a quorum.
 
 mod double_echo;
 mod echo;
-mod first_half;
 mod quorums;
+mod send_phase;
 mod signed_echo;
 mod votes;
 
 pub use double_echo::{Amplification, DoubleEcho, DoubleEchoMessage};
 pub use echo::{AuthenticatedEcho, EchoMessage};
 pub use quorums::Quorums;
-pub use signed_echo::{Signed, SignedEcho, SignedEchoMessage};
+pub use signed_echo::{EchoSignature, SignedEcho, SignedEchoMessage};

@@ -1,63 +1,72 @@
-//! Signed echo broadcast: the caster collects a quorum of signatures, and shows them.
+//! Signed Echo Broadcast. The sender collects a quorum of signed echoes and sends them to all processes as a
+//! certificate.
 //!
-//! Source: Reiter, *Secure agreement protocols* (1994); Cachin, Guerraoui, Rodrigues, Alg. 3.17. Needs authenticated links
-//! and signatures, offers Byzantine consistent broadcast (BCB1 to BCB4). Cost: 3(N−1) messages a cast, three message delays,
-//! and a message with a quorum of signatures in it. Model: asynchronous, f traitors, N > 3f.
-//! Linear where authenticated echo is quadratic: an echo that is signed need not be told to everybody. Not reliable: a
-//! caster shows the signatures to whom it likes (no totality). With N = 3f it fails as authenticated echo does.
-//! Memory: what was delivered takes a few bits; a cast of one's own stays until it has its signatures; of what was echoed the
-//! numbers are kept, and traitors can scatter theirs as they like: the algorithm sets no bound.
+//! Source: Reiter, *Secure agreement protocols* (1994); Cachin, Guerraoui and Rodrigues, Alg. 3.17. Uses authenticated
+//! links and digital signatures. Implements Byzantine consistent broadcast (BCB1 to BCB4).
+//!
+//! Cost: 3(N−1) messages per broadcast and three message delays. The `Final` message carries a quorum of signatures.
+//! The message count is linear, unlike that of authenticated echo broadcast, because a signed echo goes only to the
+//! sender.
+//!
+//! Model: asynchronous, f Byzantine processes, N > 3f.
+//!
+//! Limitations: there is no totality, because a Byzantine sender can send `Final` to only some processes. With N = 3f,
+//! the algorithm fails in the same way as authenticated echo broadcast.
+//!
+//! Memory: a delivered message takes a few bits. A local broadcast is kept until it has a quorum of signatures. The IDs
+//! of echoed messages are kept, and this set grows without bound if Byzantine senders use non-consecutive sequence
+//! numbers.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::fmt;
 
-use abstractions::multicast::{Cast, Consistent, Deliver, Multicast};
+use abstractions::multicast::{Broadcast, Consistent, Deliver, Multicast};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use super::first_half::{FirstHalf, is_by};
 use super::quorums::Quorums;
-use crate::seen::Seen;
-use crate::signature::{Signature, Signatures};
+use super::send_phase::{SendPhase, check_origin};
+use crate::seen::SeenSet;
+use crate::signature::{Signature, SignatureKeys};
 
-/// What an echo is signed for, so that no other use of a key makes the same.
-const ECHO: &str = "signed echo";
+/// Domain separation tag. It prevents a signature made for another purpose from being valid as an echo.
+const ECHO_DOMAIN: &str = "signed echo";
 
-/// What the layer puts on the wire.
+/// A wire message of signed echo broadcast.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum SignedEchoMessage<P> {
-    /// The caster says what it casts.
+    /// The sender's initial message.
     Send {
-        /// Which of its messages.
+        /// ID of the broadcast.
         id: MsgId,
-        /// What it says.
+        /// The application payload.
         payload: P,
     },
-    /// A process signs what the caster told it.
+    /// A signed echo of the `Send` message, returned to the sender.
     Echo {
-        /// Which message.
+        /// ID of the broadcast.
         id: MsgId,
-        /// Over the name and the payload.
+        /// Signature over the ID and the payload.
         signature: Signature,
     },
-    /// The caster shows that a quorum has signed.
+    /// The sender's proof that a quorum has signed the payload.
     Final {
-        /// Which message.
+        /// ID of the broadcast.
         id: MsgId,
-        /// What they signed.
+        /// The signed payload.
         payload: P,
-        /// The signatures.
-        signed: Vec<Signed>,
+        /// A quorum of echo signatures.
+        certificate: Vec<EchoSignature>,
     },
 }
 
-/// A signature with the name of who made it.
+/// An echo signature and its signer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Signed {
-    /// Who signed.
-    pub by: NodeId,
-    /// What it made.
+pub struct EchoSignature {
+    /// The process that signed.
+    pub signer: NodeId,
+    /// Signature over the message ID and the payload.
     pub signature: Signature,
 }
 
@@ -69,65 +78,65 @@ impl<P: fmt::Display> fmt::Display for SignedEchoMessage<P> {
             SignedEchoMessage::Final {
                 id,
                 payload,
-                signed,
+                certificate,
             } => {
-                let count = signed.len();
+                let count = certificate.len();
                 write!(f, "Final{{{id} {payload} signed by {count}}}")
             }
         }
     }
 }
 
-/// One node.
+/// The signed echo broadcast layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct SignedEcho<P> {
     quorums: Quorums,
-    signatures: Signatures,
-    first_half: FirstHalf,
-    delivered: Seen,
-    /// What this process has cast and lacks signatures for, by number.
-    collecting: BTreeMap<u32, Collecting<P>>,
+    signatures: SignatureKeys,
+    send_phase: SendPhase,
+    delivered: SeenSet,
+    /// Local broadcasts that do not yet have a quorum of signatures, by sequence number.
+    pending: BTreeMap<u32, PendingBroadcast<P>>,
 }
 
-/// A cast on its way to a quorum.
+/// A local broadcast and the signatures collected for it so far.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Collecting<P> {
+struct PendingBroadcast<P> {
     payload: P,
-    signed: BTreeMap<NodeId, Signature>,
+    certificate: BTreeMap<NodeId, Signature>,
 }
 
 impl<P> SignedEcho<P> {
-    /// A node that has heard nothing, with the keys to sign and to check.
+    /// Creates the layer with the given quorum sizes and the keys for signing and verification.
     #[must_use]
-    pub const fn new(quorums: Quorums, signatures: Signatures) -> Self {
+    pub const fn new(quorums: Quorums, signatures: SignatureKeys) -> Self {
         SignedEcho {
             quorums,
             signatures,
-            first_half: FirstHalf::new(),
-            delivered: Seen::new(),
-            collecting: BTreeMap::new(),
+            send_phase: SendPhase::new(),
+            delivered: SeenSet::new(),
+            pending: BTreeMap::new(),
         }
     }
 }
 
 impl<P: Payload> Protocol for SignedEcho<P> {
     type Offers = Multicast<P, Consistent>;
-    type Needs = Link<SignedEchoMessage<P>, Authentic>;
+    type Needs = Link<SignedEchoMessage<P>, Authenticated>;
     type Timer = Never;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Cast(payload)) => self.on_cast(payload, fx),
+            Event::Request(Broadcast(payload)) => self.on_broadcast(payload, fx),
             Event::Indication(Arrival { from, msg }) => match msg {
                 SignedEchoMessage::Send { id, payload } => self.on_send(from, id, &payload, fx),
                 SignedEchoMessage::Echo { id, signature } => self.on_echo(from, id, signature, fx),
                 SignedEchoMessage::Final {
                     id,
                     payload,
-                    signed,
-                } => self.on_final(from, id, payload, &signed, fx),
+                    certificate,
+                } => self.on_final(from, id, payload, &certificate, fx),
             },
             Event::Timer(never) => match never {},
         }
@@ -135,19 +144,19 @@ impl<P: Payload> Protocol for SignedEcho<P> {
 }
 
 impl<P: Payload> SignedEcho<P> {
-    fn on_cast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
-        let id = self.first_half.cast(fx.me());
-        let begun = Collecting {
+    fn on_broadcast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
+        let id = self.send_phase.next_id(fx.me());
+        let pending = PendingBroadcast {
             payload: payload.clone(),
-            signed: BTreeMap::new(),
+            certificate: BTreeMap::new(),
         };
-        self.collecting.insert(id.seq, begun);
+        self.pending.insert(id.seq, pending);
         fx.send(Group::All, SignedEchoMessage::Send { id, payload });
     }
 
     fn on_send(&mut self, from: NodeId, id: MsgId, payload: &P, fx: &mut impl Effects<Self>) {
-        if self.first_half.is_to_echo(from, id, fx) {
-            let signature = self.signatures.sign(fx.me(), &(ECHO, id, payload));
+        if self.send_phase.accept_send(from, id, fx) {
+            let signature = self.signatures.sign(fx.me(), &(ECHO_DOMAIN, id, payload));
             fx.send(from, SignedEchoMessage::Echo { id, signature });
         }
     }
@@ -159,32 +168,36 @@ impl<P: Payload> SignedEcho<P> {
         signature: Signature,
         fx: &mut impl Effects<Self>,
     ) {
-        if !is_by(fx.me(), id, fx) {
+        if !check_origin(fx.me(), id, fx) {
             return;
         }
-        // Without an entry it has its signatures already, or was never cast.
-        let Some(collecting) = self.collecting.get_mut(&id.seq) else {
+        // A missing entry means that the broadcast already has a quorum or does not exist.
+        let Some(pending) = self.pending.get_mut(&id.seq) else {
             return;
         };
-        let statement = (ECHO, id, &collecting.payload);
+        let statement = (ECHO_DOMAIN, id, &pending.payload);
         if !self.signatures.verify(from, &statement, &signature) {
             fx.mark("signature_refused");
             return;
         }
-        collecting.signed.insert(from, signature);
-        let quorum = self.quorums.echoes(fx.nodes()) as usize;
-        if collecting.signed.len() < quorum {
+        pending.certificate.insert(from, signature);
+        let quorum = self.quorums.echo_quorum(fx.nodes()) as usize;
+        if pending.certificate.len() < quorum {
             return;
         }
-        if let Some(Collecting { payload, signed }) = self.collecting.remove(&id.seq) {
-            let signed = signed
+        if let Some(PendingBroadcast {
+            payload,
+            certificate,
+        }) = self.pending.remove(&id.seq)
+        {
+            let certificate = certificate
                 .into_iter()
-                .map(|(by, signature)| Signed { by, signature })
+                .map(|(signer, signature)| EchoSignature { signer, signature })
                 .collect();
             let msg = SignedEchoMessage::Final {
                 id,
                 payload,
-                signed,
+                certificate,
             };
             fx.send(Group::All, msg);
         }
@@ -195,13 +208,13 @@ impl<P: Payload> SignedEcho<P> {
         from: NodeId,
         id: MsgId,
         payload: P,
-        signed: &[Signed],
+        certificate: &[EchoSignature],
         fx: &mut impl Effects<Self>,
     ) {
-        if !is_by(from, id, fx) || self.delivered.contains(id) {
+        if !check_origin(from, id, fx) || self.delivered.contains(id) {
             return;
         }
-        if !self.is_quorum(fx.nodes(), id, &payload, signed) {
+        if !self.verify_certificate(fx.nodes(), id, &payload, certificate) {
             fx.mark("signature_refused");
             return;
         }
@@ -212,23 +225,35 @@ impl<P: Payload> SignedEcho<P> {
         });
     }
 
-    /// Has a quorum of different processes signed this payload? Nobody is looked at twice, so what a traitor sends costs
-    /// one check a process at the most.
-    fn is_quorum(&self, nodes: u32, id: MsgId, payload: &P, signed: &[Signed]) -> bool {
+    /// Returns whether a quorum of distinct processes has signed the payload.
+    ///
+    /// Only the first signature per signer is verified, so a Byzantine message costs at most N verifications.
+    fn verify_certificate(
+        &self,
+        nodes: u32,
+        id: MsgId,
+        payload: &P,
+        certificate: &[EchoSignature],
+    ) -> bool {
         let mut signers = BTreeSet::new();
-        let valid = signed.iter().filter(|Signed { by, signature }| {
-            let is_new = by.0 < nodes && signers.insert(*by);
-            is_new && self.signatures.verify(*by, &(ECHO, id, payload), signature)
-        });
-        valid.count() >= self.quorums.echoes(nodes) as usize
+        let valid = certificate
+            .iter()
+            .filter(|EchoSignature { signer, signature }| {
+                let is_new = signer.0 < nodes && signers.insert(*signer);
+                is_new
+                    && self
+                        .signatures
+                        .verify(*signer, &(ECHO_DOMAIN, id, payload), signature)
+            });
+        valid.count() >= self.quorums.echo_quorum(nodes) as usize
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::signature::Scheme;
-    use sim_core::kernel::rig::Rig;
+    use crate::signature::SignatureScheme;
+    use sim_core::kernel::test_harness::TestHarness;
 
     type Layer = SignedEcho<u8>;
     type Message = SignedEchoMessage<u8>;
@@ -240,44 +265,44 @@ mod tests {
         }
     }
 
-    fn keys(scheme: Scheme) -> Signatures {
-        Signatures::dealt(scheme, [7; 32])
+    fn keys(scheme: SignatureScheme) -> SignatureKeys {
+        SignatureKeys::from_dealer_secret(scheme, [7; 32])
     }
 
     fn sign(by: u32, id: MsgId, payload: u8) -> Signature {
-        keys(Scheme::Symbolic).sign(NodeId(by), &(ECHO, id, &payload))
+        keys(SignatureScheme::Symbolic).sign(NodeId(by), &(ECHO_DOMAIN, id, &payload))
     }
 
-    /// Process 0 of 4, of which one may be a traitor: three signatures are a quorum.
-    fn rig(scheme: Scheme) -> Rig<Layer> {
-        let mut rig = Rig::new(SignedEcho::new(Quorums::new(None, None), keys(scheme)));
-        rig.as_node(NodeId(0), 4).boot();
-        rig
+    /// Returns a harness for process 0 of 4 with f = 1. A quorum is three signatures.
+    fn setup(scheme: SignatureScheme) -> TestHarness<Layer> {
+        let mut harness = TestHarness::new(SignedEcho::new(Quorums::new(None, None), keys(scheme)));
+        harness.as_node(NodeId(0), 4).boot();
+        harness
     }
 
-    fn hear(rig: &mut Rig<Layer>, from: u32, msg: Message) -> Vec<Effect<Layer>> {
+    fn receive(harness: &mut TestHarness<Layer>, from: u32, msg: Message) -> Vec<Effect<Layer>> {
         let from = NodeId(from);
-        rig.indication(Arrival { from, msg }).effects()
+        harness.indication(Arrival { from, msg }).effects()
     }
 
-    /// What signers `by` have signed for `signed_for`, shown for `payload`.
-    fn shown(id: MsgId, payload: u8, by: &[u32], signed_for: u8) -> Message {
-        let signed = by.iter().map(|by| Signed {
-            by: NodeId(*by),
-            signature: sign(*by, id, signed_for),
+    /// Builds a `Final` message for `payload` in which the processes in `by` have signed `signed_payload`.
+    fn final_message(id: MsgId, payload: u8, by: &[u32], signed_payload: u8) -> Message {
+        let certificate = by.iter().map(|by| EchoSignature {
+            signer: NodeId(*by),
+            signature: sign(*by, id, signed_payload),
         });
         SignedEchoMessage::Final {
             id,
             payload,
-            signed: signed.collect(),
+            certificate: certificate.collect(),
         }
     }
 
-    /// The whole way, with both schemes: node 0 casts, the others sign, it shows the signatures, they deliver.
+    /// Runs a complete broadcast with both signature schemes: `Send`, signed echoes, `Final` and delivery.
     #[test]
-    fn a_quorum_of_signatures_delivers() {
-        for scheme in [Scheme::Symbolic, Scheme::Ed25519] {
-            let (mut caster, id) = (rig(scheme), id(0, 0));
+    fn delivers_with_quorum_of_signatures() {
+        for scheme in [SignatureScheme::Symbolic, SignatureScheme::Ed25519] {
+            let (mut sender, id) = (setup(scheme), id(0, 0));
             let send = SignedEchoMessage::Send { id, payload: 7 };
             let to_all = |msg| {
                 [Effect::Request(Transmit {
@@ -285,83 +310,87 @@ mod tests {
                     msg,
                 })]
             };
-            assert_eq!(caster.request(Cast(7)).effects(), to_all(send.clone()));
-            let mut shown = Vec::new();
+            assert_eq!(sender.request(Broadcast(7)).effects(), to_all(send.clone()));
+            let mut finals = Vec::new();
             for node in 0..4 {
-                let mut signer = rig(scheme);
+                let mut signer = setup(scheme);
                 signer.as_node(NodeId(node), 4);
-                let sent = hear(&mut signer, 0, send.clone());
+                let sent = receive(&mut signer, 0, send.clone());
                 let [Effect::Request(Transmit { to, msg: echo })] = &sent[..] else {
                     panic!("{sent:?}");
                 };
                 assert_eq!(*to, Group::One(NodeId(0)));
-                let then = hear(&mut caster, node, echo.clone());
-                assert_eq!(hear(&mut caster, node, echo.clone()), [], "it has signed");
-                assert_eq!(then.len(), usize::from(node == 2), "{node}");
-                shown.extend(then);
+                let effects = receive(&mut sender, node, echo.clone());
+                assert_eq!(
+                    receive(&mut sender, node, echo.clone()),
+                    [],
+                    "a duplicate echo is ignored"
+                );
+                assert_eq!(effects.len(), usize::from(node == 2), "{node}");
+                finals.extend(effects);
             }
-            let Some(Effect::Request(Transmit { to, msg })) = shown.pop() else {
-                panic!("nothing was shown");
+            let Some(Effect::Request(Transmit { to, msg })) = finals.pop() else {
+                panic!("no Final message was sent");
             };
             assert_eq!(to, Group::All);
             let delivered = Effect::Indicate(Deliver {
                 origin: NodeId(0),
                 payload: 7,
             });
-            assert_eq!(hear(&mut caster, 0, msg.clone()), [delivered]);
-            assert_eq!(hear(&mut caster, 0, msg), [], "once");
-            assert_eq!(caster.marks(), [""; 0]);
-            assert!(caster.layer.collecting.is_empty());
+            assert_eq!(receive(&mut sender, 0, msg.clone()), [delivered]);
+            assert_eq!(receive(&mut sender, 0, msg), [], "once");
+            assert_eq!(sender.marks(), [""; 0]);
+            assert!(sender.layer.pending.is_empty());
         }
     }
 
     #[test]
-    fn signs_once_whatever_it_is_told_first() {
-        let mut rig = rig(Scheme::Symbolic);
+    fn signs_only_the_first_send() {
+        let mut harness = setup(SignatureScheme::Symbolic);
         let send = |payload| SignedEchoMessage::Send {
             id: id(1, 0),
             payload,
         };
-        assert_eq!(hear(&mut rig, 2, send(7)), []);
-        assert_eq!(rig.marks(), ["not_from_its_origin"]);
-        assert_eq!(hear(&mut rig, 1, send(7)).len(), 1);
-        assert_eq!(hear(&mut rig, 1, send(8)), []);
+        assert_eq!(receive(&mut harness, 2, send(7)), []);
+        assert_eq!(harness.marks(), ["not_from_its_origin"]);
+        assert_eq!(receive(&mut harness, 1, send(7)).len(), 1);
+        assert_eq!(receive(&mut harness, 1, send(8)), []);
     }
 
     #[test]
-    fn a_signature_for_something_else_is_refused() {
-        let mut rig = rig(Scheme::Symbolic);
-        rig.request(Cast(7)).effects();
+    fn rejects_invalid_echo_signature() {
+        let mut harness = setup(SignatureScheme::Symbolic);
+        harness.request(Broadcast(7)).effects();
         let own = id(0, 0);
         for signature in [sign(1, own, 8), sign(2, own, 7), sign(1, id(0, 1), 7)] {
             let echo = SignedEchoMessage::Echo { id: own, signature };
-            assert_eq!(hear(&mut rig, 1, echo), []);
-            assert_eq!(rig.marks(), ["signature_refused"]);
+            assert_eq!(receive(&mut harness, 1, echo), []);
+            assert_eq!(harness.marks(), ["signature_refused"]);
         }
         let signature = sign(1, id(1, 0), 7);
-        let astray = SignedEchoMessage::Echo {
+        let misdirected = SignedEchoMessage::Echo {
             id: id(1, 0),
             signature,
         };
-        assert_eq!(hear(&mut rig, 1, astray), []);
-        assert_eq!(rig.marks(), ["not_from_its_origin"]);
+        assert_eq!(receive(&mut harness, 1, misdirected), []);
+        assert_eq!(harness.marks(), ["not_from_its_origin"]);
     }
 
-    /// BCB4 Consistency rests on this: what does not bear a quorum of signatures is not delivered.
+    /// BCB4 Consistency: a payload without a quorum of valid signatures is never delivered.
     #[test]
-    fn no_quorum_no_delivery() {
-        let (mut rig, id) = (rig(Scheme::Symbolic), id(1, 0));
-        let short = shown(id, 7, &[1, 2], 7);
-        let twice = shown(id, 7, &[1, 2, 2, 1], 7);
-        let strangers = shown(id, 7, &[1, 2, 4, 5], 7);
-        let of_another = shown(id, 8, &[0, 1, 2], 7);
-        for forged in [short, twice, strangers, of_another] {
-            assert_eq!(hear(&mut rig, 1, forged), []);
-            assert_eq!(rig.marks(), ["signature_refused"]);
+    fn rejects_final_without_valid_quorum() {
+        let (mut harness, id) = (setup(SignatureScheme::Symbolic), id(1, 0));
+        let too_few = final_message(id, 7, &[1, 2], 7);
+        let duplicate_signers = final_message(id, 7, &[1, 2, 2, 1], 7);
+        let unknown_signers = final_message(id, 7, &[1, 2, 4, 5], 7);
+        let wrong_payload = final_message(id, 8, &[0, 1, 2], 7);
+        for forged in [too_few, duplicate_signers, unknown_signers, wrong_payload] {
+            assert_eq!(receive(&mut harness, 1, forged), []);
+            assert_eq!(harness.marks(), ["signature_refused"]);
         }
-        let genuine = shown(id, 7, &[0, 1, 2], 7);
-        assert_eq!(hear(&mut rig, 2, genuine.clone()), []);
-        assert_eq!(rig.marks(), ["not_from_its_origin"]);
-        assert_eq!(hear(&mut rig, 1, genuine).len(), 1);
+        let genuine = final_message(id, 7, &[0, 1, 2], 7);
+        assert_eq!(receive(&mut harness, 2, genuine.clone()), []);
+        assert_eq!(harness.marks(), ["not_from_its_origin"]);
+        assert_eq!(receive(&mut harness, 1, genuine).len(), 1);
     }
 }

@@ -1,28 +1,30 @@
-//! Votes on what messages say: one a process for each message, the first.
+//! Vote counting for `Echo` and `Ready` messages. Only the first vote of each process counts in a broadcast instance.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
 use sim_core::kernel::prelude::*;
 
-use crate::seen::Seen;
+use crate::seen::SeenSet;
 
-/// The votes on messages that are not settled. Of one that is, a few bits are kept.
+/// Vote tallies for the open broadcast instances. Only the ID of a closed instance is kept, which takes a few bits.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Votes<P> {
-    settled: Seen,
-    open: BTreeMap<MsgId, Ballot<P>>,
+    closed: SeenSet,
+    open: BTreeMap<MsgId, VoteTally<P>>,
 }
 
 impl<P> Votes<P> {
     pub(super) const fn new() -> Self {
         Votes {
-            settled: Seen::new(),
+            closed: SeenSet::new(),
             open: BTreeMap::new(),
         }
     }
 
-    /// Counts the vote of `from`; how many there are for this payload now. `None` if it does not count: the message is settled
-    /// or has an origin that does not exist, or `from` has voted on it before.
+    /// Counts the vote of `from` and returns the new number of votes for `payload`.
+    ///
+    /// Returns `None` and ignores the vote if the instance is closed, its origin does not exist, or `from` has already
+    /// voted in it.
     pub(super) fn add<L: Protocol>(
         &mut self,
         from: NodeId,
@@ -37,39 +39,40 @@ impl<P> Votes<P> {
             fx.mark("no_such_origin");
             return None;
         }
-        if self.is_settled(id) {
+        if self.is_closed(id) {
             return None;
         }
         self.open.entry(id).or_default().add(from, payload)
     }
 
-    pub(super) fn settle(&mut self, id: MsgId) {
+    pub(super) fn close(&mut self, id: MsgId) {
         self.open.remove(&id);
-        self.settled.insert(id);
+        self.closed.insert(id);
     }
 
-    pub(super) fn is_settled(&self, id: MsgId) -> bool {
-        self.settled.contains(id)
+    pub(super) fn is_closed(&self, id: MsgId) -> bool {
+        self.closed.contains(id)
     }
 }
 
-/// Who has voted on one message, and how many for each payload. Bounded: a process adds one vote, whatever it says.
+/// The voters and the vote count per payload for one instance. The size is bounded because each process adds at most
+/// one vote.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Ballot<P> {
+struct VoteTally<P> {
     voters: BTreeSet<NodeId>,
     counts: BTreeMap<P, u32>,
 }
 
-impl<P> Default for Ballot<P> {
+impl<P> Default for VoteTally<P> {
     fn default() -> Self {
-        Ballot {
+        VoteTally {
             voters: BTreeSet::new(),
             counts: BTreeMap::new(),
         }
     }
 }
 
-impl<P: Payload> Ballot<P> {
+impl<P: Payload> VoteTally<P> {
     fn add(&mut self, from: NodeId, payload: &P) -> Option<u32> {
         if !self.voters.insert(from) {
             return None;
@@ -85,11 +88,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_vote_of_a_process_counts_and_no_other() {
-        let mut votes = Ballot::default();
+    fn counts_only_first_vote_per_process() {
+        let mut votes = VoteTally::default();
         assert_eq!(votes.add(NodeId(0), &'a'), Some(1));
         assert_eq!(votes.add(NodeId(0), &'a'), None);
-        assert_eq!(votes.add(NodeId(0), &'b'), None, "it cannot take it back");
+        assert_eq!(votes.add(NodeId(0), &'b'), None, "a vote cannot be changed");
         assert_eq!(votes.add(NodeId(1), &'b'), Some(1));
         assert_eq!(votes.add(NodeId(2), &'a'), Some(2));
     }

@@ -1,92 +1,116 @@
-//! Reliable multicast as over IP multicast: one frame to the whole group, and repairs for those whom it did not reach.
+//! Reliable multicast over IP multicast. The sender sends one frame to the whole group, and lost messages are repaired
+//! by unicast.
 //!
-//! Source: Coulouris, Dollimore, Kindberg, Blair, 5th ed., section 15.4.2 (reliable multicast over IP multicast); Floyd et al.
-//! 1997 (SRM: session messages); Towsley, Kurose, Pingali 1997 compare the two kinds of repair. Needs fair-loss links, offers
-//! best-effort (BEB1 to BEB3). One message delay if nothing is lost. Model: crash-stop, any number of crashes.
-//! With acknowledgements: every receiver acknowledges, and the caster repeats a message to those who have not.
-//! Cost: 2(N−1) messages a cast, N frames on a bus; and then silence.
-//! With negative acknowledgements: receivers see the gaps in the caster's numbers and ask for what is missing. So that the loss
-//! of the last message is seen too, the caster tells its number now and then, for ever: it never learns that all is well.
-//! Cost: N−1 messages a cast, one frame on a bus, and as much again each time that the caster tells its number.
-//! Where everybody repairs: who holds a message answers for its caster. A receiver asks the caster first; if that did not help,
-//! the others in turn, one request a period. When a caster was silent for two to six periods, somebody else tells its number.
-//! Cost: nothing more on the wire while nothing is lost and casters tell their numbers; then, for ever, one report in two to
-//! three periods, N−1 messages. Who hears one keeps its own to itself, but where reports cross or are lost there are more of
-//! them, at worst one from each process in two periods. In memory the last messages of every caster, at every process.
-//! Where it fails: where only casters repair and one crashes, nobody answers for it, and only some deliver. Only so many of a
-//! caster's last messages are kept, and whoever lacks an older one never gets it (BEB1 fails).
+//! Source: Coulouris, Dollimore, Kindberg and Blair, 5th ed., §15.4.2. Session messages come from Scalable Reliable
+//! Multicast (SRM; Floyd et al. 1997). Towsley, Kurose and Pingali (1997) compare ACK-based and NACK-based repair. Uses
+//! fair-loss links. Implements best-effort broadcast (BEB1 to BEB3). Delivery takes one message delay without loss.
 //!
-//! In the book every receiver keeps what it has delivered and answers for the caster, which gives agreement (RB4). For that
-//! nobody may ever forget a message which a process lacks that may be alive. Here memory is bounded, so agreement is not
-//! promised, whoever repairs, and the port says best-effort. Where everybody repairs it does hold as long as nobody lacks a
-//! message of a caster beyond its last `history`: some correct process then holds it, tells of it, and is asked for it in the
-//! end. A message that came to nobody who lives cannot be repaired, and whoever knows of it asks for it for ever.
+//! Model: crash-stop, any number of crashes.
+//!
+//! # ACK-based repair
+//!
+//! Every receiver acknowledges each message, and the sender retransmits to receivers that have not acknowledged.
+//!
+//! Cost: 2(N−1) messages per multicast, or N frames on a bus. The protocol is then quiescent.
+//!
+//! # NACK-based repair
+//!
+//! Receivers detect gaps in the sender's sequence numbers and request the missing messages. Losing the last message
+//! leaves no gap, so the sender also announces its message count in periodic session messages. These never stop,
+//! because the sender never learns that all receivers are up to date.
+//!
+//! Cost: N−1 messages per multicast, or one frame on a bus. Each session message costs the same.
+//!
+//! # Peer repair
+//!
+//! Peer repair extends NACK-based repair: any process that has a message can retransmit it. A receiver sends one
+//! request per period, first to the sender and then, if that fails, to the other processes in round-robin order. If a
+//! sender is silent for two to six periods, a receiver reports that sender's message count.
+//!
+//! Cost: no extra messages while there is no loss and all senders send session messages. Once a sender is silent, the
+//! group sends one report (N−1 messages) every two to three periods, forever. A process that receives a report
+//! suppresses its own. Concurrent or lost reports defeat suppression, in the worst case causing one report per process
+//! every two periods. Every process buffers the most recent messages of every sender.
+//!
+//! # Limitations
+//!
+//! Without peer repair, the messages of a crashed sender cannot be repaired, so only some processes deliver them. Only
+//! the last `history` messages of a sender are buffered. A receiver that misses an older message never delivers it,
+//! which violates BEB1.
+//!
+//! In the textbook algorithm, every receiver keeps all delivered messages and can retransmit them, which provides
+//! agreement (RB4). This requires keeping a message for as long as any process that may be alive is missing it. This
+//! implementation bounds memory, so its port guarantees only best-effort broadcast in every mode.
+//!
+//! With peer repair, agreement still holds if every missing message is among the last `history` messages of its sender.
+//! Some correct process then buffers the message, reports it and eventually receives a request for it. A message that
+//! reached no surviving process cannot be repaired, and processes that know of it request it forever.
 
-mod frame;
-mod heard;
+mod message;
+mod receive_window;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 
-use abstractions::multicast::{BestEffort, Cast, Deliver, Multicast};
+use abstractions::multicast::{BestEffort, Broadcast, Deliver, Multicast};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;
 
-pub use frame::{Frame, Number};
-use heard::Heard;
+pub use message::{IpMulticastMessage, SenderCount};
+use receive_window::ReceiveWindow;
 
-/// How many messages are asked for at once, the oldest first: they fit into one datagram.
+/// Maximum number of sequence numbers per NACK or repair request, chosen to fit one datagram. The oldest are requested
+/// first.
 const NACK_MAX: usize = 64;
 
-/// How many casters are told of in one report: they fit into one datagram.
+/// Maximum number of senders per report, chosen to fit one datagram.
 const REPORT_MAX: usize = 64;
 
-/// For so many periods a caster may be silent at least, before others tell its number.
-const SILENCE: u64 = 2;
+/// Minimum number of periods that a sender must be silent before receivers report its message count.
+const SILENCE_PERIODS: u64 = 2;
 
-/// Who finds out that a message was lost.
+/// The loss detection scheme.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Repair {
-    /// The caster, which waits for everybody's acknowledgement, and sends it again.
+pub enum RepairMode {
+    /// Sender-initiated: the sender waits for an acknowledgment from every receiver and retransmits on timeout.
     Acks,
-    /// The receivers, which ask for what they lack.
-    Nacks(Repairers),
+    /// Receiver-initiated: receivers detect gaps and request the missing messages.
+    Nacks(RepairSource),
 }
 
-/// Who answers a negative acknowledgement.
+/// The processes that may retransmit a message in response to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Repairers {
-    /// The caster of the message.
-    Caster,
-    /// Everybody who holds the message.
-    Everybody,
+pub enum RepairSource {
+    /// Only the original sender.
+    Sender,
+    /// Any process that has buffered the message (peer repair).
+    AnyMember,
 }
 
-/// The settings of the repair, the same at all processes.
+/// Repair settings. All processes must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Settings {
-    /// Who finds out.
-    pub repair: Repair,
-    /// How long a caster waits for acknowledgements, and a receiver for what is missing; and how often a caster tells its
-    /// number.
-    pub every: Span,
-    /// How many of its last messages a caster keeps; where everybody repairs, everybody keeps as many of each caster.
+    /// The loss detection scheme.
+    pub repair: RepairMode,
+    /// The retransmission timeout, the delay before a repair request, and the interval between session messages.
+    pub period: SimDuration,
+    /// Number of recent messages that a sender buffers. With peer repair, every process buffers this many per sender.
     pub history: u32,
 }
 
-/// The timers of the layer.
+/// Timers of reliable IP multicast.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Timer {
-    /// A caster: who has not acknowledged?
+    /// The sender retransmits unacknowledged messages.
     Repeat,
-    /// A caster: tell the number.
+    /// The sender sends a session message.
     Tell,
-    /// A receiver: ask for what is missing.
+    /// The receiver requests missing messages.
     Ask,
-    /// A receiver that repairs: tell the numbers of casters that are silent.
+    /// The receiver reports the message counts of silent senders (peer repair only).
     Report,
 }
 
@@ -101,47 +125,48 @@ impl fmt::Display for Timer {
     }
 }
 
-/// One process: a caster and a receiver.
+/// The reliable IP multicast layer of one process, which acts as both sender and receiver.
 ///
-/// A caster marks `cast_repaired` when it sends a message again, and `cast_too_old` when it cannot, or gives up on
-/// acknowledgements. A receiver marks `gap_given_up`, and `peer_repaired` when it answers for a caster.
+/// A sender records the mark `cast_repaired` when it retransmits a message. It records `cast_too_old` when a requested
+/// or unacknowledged message has left the history. A receiver records `gap_given_up` when it abandons a missing
+/// message, and `peer_repaired` when it retransmits a message for another sender.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct IpMulticast<P, Q> {
     settings: Settings,
-    /// How many messages this process has cast.
-    casts: u32,
-    /// The last of them; with acknowledgements those that somebody lacks.
-    kept: BTreeMap<u32, Kept<P>>,
-    /// What came from each caster.
-    heard: BTreeMap<NodeId, Heard<P>>,
-    /// Is the timer [`Timer::Ask`] armed?
-    asking: bool,
-    /// Is the timer [`Timer::Report`]? Once it is, it always is.
-    reporting: bool,
+    /// Number of messages that this process has multicast, which is also the next sequence number.
+    next_seq: u32,
+    /// This process's recent messages. With ACK-based repair, only those that are not fully acknowledged.
+    send_buffer: BTreeMap<u32, BufferedMessage<P>>,
+    /// Receive state per sender.
+    windows: BTreeMap<NodeId, ReceiveWindow<P>>,
+    /// Whether [`Timer::Ask`] is armed.
+    request_timer_armed: bool,
+    /// Whether [`Timer::Report`] is armed. Once armed, it is rearmed forever.
+    report_timer_armed: bool,
     link: PhantomData<fn() -> Q>,
 }
 
-/// A message that its caster may have to send again.
+/// A sent message that is buffered for retransmission.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Kept<P> {
+struct BufferedMessage<P> {
     payload: P,
-    /// Who has not acknowledged it.
-    lacked_by: BTreeSet<NodeId>,
-    /// It was cast since the timer ran out the last time: acknowledgements may still be on their way.
+    /// Receivers that have not acknowledged the message.
+    unacked_by: BTreeSet<NodeId>,
+    /// Whether the message was sent after the timer last fired. Its acknowledgments may still be in flight.
     fresh: bool,
 }
 
 impl<P, Q> IpMulticast<P, Q> {
-    /// A process that has cast and heard nothing.
+    /// Creates the layer with empty buffers.
     #[must_use]
     pub const fn new(settings: Settings) -> Self {
         IpMulticast {
             settings,
-            casts: 0,
-            kept: BTreeMap::new(),
-            heard: BTreeMap::new(),
-            asking: false,
-            reporting: false,
+            next_seq: 0,
+            send_buffer: BTreeMap::new(),
+            windows: BTreeMap::new(),
+            request_timer_armed: false,
+            report_timer_armed: false,
             link: PhantomData,
         }
     }
@@ -149,224 +174,236 @@ impl<P, Q> IpMulticast<P, Q> {
 
 impl<P: Payload, Q: AtLeast<FairLoss>> Protocol for IpMulticast<P, Q> {
     type Offers = Multicast<P, BestEffort>;
-    type Needs = Link<Frame<P>, Q>;
+    type Needs = Link<IpMulticastMessage<P>, Q>;
     type Timer = Timer;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Cast(payload)) => self.on_cast(payload, fx),
+            Event::Request(Broadcast(payload)) => self.on_multicast(payload, fx),
             Event::Indication(Arrival { from, msg }) => match msg {
-                Frame::Data { seq, payload } => self.on_data(from, seq, payload, fx),
-                Frame::Ack { seq } => self.on_ack(from, seq, fx),
-                Frame::Nack { missing } => self.on_nack(from, &missing, fx),
-                Frame::Session { casts } => self.on_session(from, casts, fx),
-                Frame::Request { origin, missing } => self.on_request(from, origin, &missing, fx),
-                Frame::Repair {
+                IpMulticastMessage::Data { seq, payload } => self.on_data(from, seq, payload, fx),
+                IpMulticastMessage::Ack { seq } => self.on_ack(from, seq, fx),
+                IpMulticastMessage::Nack { missing } => self.on_nack(from, &missing, fx),
+                IpMulticastMessage::Session { count } => self.on_session(from, count, fx),
+                IpMulticastMessage::Request { origin, missing } => {
+                    self.on_request(from, origin, &missing, fx)
+                }
+                IpMulticastMessage::Repair {
                     origin,
                     seq,
                     payload,
                 } => self.on_repair(origin, seq, payload, fx),
-                Frame::Report { numbers } => self.on_report(&numbers, fx),
+                IpMulticastMessage::Report { counts } => self.on_report(&counts, fx),
             },
-            Event::Timer(Timer::Repeat) => self.on_repeat(fx),
+            Event::Timer(Timer::Repeat) => self.on_retransmit_timer(fx),
             Event::Timer(Timer::Tell) => {
-                fx.send(Group::Others, Frame::Session { casts: self.casts });
-                fx.arm(Timer::Tell, self.settings.every);
+                fx.send(
+                    Group::Others,
+                    IpMulticastMessage::Session {
+                        count: self.next_seq,
+                    },
+                );
+                fx.arm(Timer::Tell, self.settings.period);
             }
-            Event::Timer(Timer::Ask) => self.on_ask(fx),
-            Event::Timer(Timer::Report) => self.on_silence(fx),
+            Event::Timer(Timer::Ask) => self.on_request_timer(fx),
+            Event::Timer(Timer::Report) => self.on_report_timer(fx),
         }
     }
 }
 
-/// The caster.
+/// Sender role.
 impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
-    fn on_cast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
-        let (me, nodes, seq) = (fx.me(), fx.nodes(), self.casts);
+    fn on_multicast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
+        let (me, nodes, seq) = (fx.me(), fx.nodes(), self.next_seq);
         fx.indicate(Deliver {
             origin: me,
             payload: payload.clone(),
         });
         fx.send(
             Group::Others,
-            Frame::Data {
+            IpMulticastMessage::Data {
                 seq,
                 payload: payload.clone(),
             },
         );
         let is_idle = match self.settings.repair {
-            Repair::Acks => self.kept.is_empty(),
-            Repair::Nacks(_) => seq == 0,
+            RepairMode::Acks => self.send_buffer.is_empty(),
+            RepairMode::Nacks(_) => seq == 0,
         };
-        self.casts += 1;
-        let lacked_by = match self.settings.repair {
-            Repair::Acks => (0..nodes).map(NodeId).filter(|node| *node != me).collect(),
-            Repair::Nacks(_) => BTreeSet::new(),
+        self.next_seq += 1;
+        let unacked_by = match self.settings.repair {
+            RepairMode::Acks => (0..nodes).map(NodeId).filter(|node| *node != me).collect(),
+            RepairMode::Nacks(_) => BTreeSet::new(),
         };
-        let kept = Kept {
+        let buffered = BufferedMessage {
             payload,
-            lacked_by,
+            unacked_by,
             fresh: true,
         };
-        self.kept.insert(seq, kept);
-        self.forget(fx);
+        self.send_buffer.insert(seq, buffered);
+        self.trim_send_buffer(fx);
         if is_idle && nodes > 1 {
-            fx.arm(self.upkeep(), self.settings.every);
+            fx.arm(self.sender_timer(), self.settings.period);
         }
     }
 
-    /// The timer of a caster.
-    const fn upkeep(&self) -> Timer {
+    /// Returns the sender's periodic timer for the configured repair mode.
+    const fn sender_timer(&self) -> Timer {
         match self.settings.repair {
-            Repair::Acks => Timer::Repeat,
-            Repair::Nacks(_) => Timer::Tell,
+            RepairMode::Acks => Timer::Repeat,
+            RepairMode::Nacks(_) => Timer::Tell,
         }
     }
 
-    /// Lets go of what is older than the history goes back.
-    fn forget(&mut self, fx: &mut impl Effects<Self>) {
-        let oldest = self.casts.saturating_sub(self.settings.history);
-        let kept = self.kept.split_off(&oldest);
-        let old = core::mem::replace(&mut self.kept, kept);
-        if old.values().any(|kept| !kept.lacked_by.is_empty()) {
+    /// Evicts all but the last `history` messages from the send buffer.
+    fn trim_send_buffer(&mut self, fx: &mut impl Effects<Self>) {
+        let oldest = self.next_seq.saturating_sub(self.settings.history);
+        let buffered = self.send_buffer.split_off(&oldest);
+        let evicted = core::mem::replace(&mut self.send_buffer, buffered);
+        if evicted
+            .values()
+            .any(|buffered| !buffered.unacked_by.is_empty())
+        {
             fx.mark("cast_too_old");
         }
     }
 
     fn on_ack(&mut self, from: NodeId, seq: u32, fx: &mut impl Effects<Self>) {
-        let Some(kept) = self.kept.get_mut(&seq) else {
+        let Some(buffered) = self.send_buffer.get_mut(&seq) else {
             return;
         };
-        // Who did not owe one, or has acknowledged before, changes nothing.
-        if kept.lacked_by.remove(&from) && kept.lacked_by.is_empty() {
-            self.kept.remove(&seq);
-            if self.kept.is_empty() {
+        // Duplicate and unexpected acknowledgments have no effect.
+        if buffered.unacked_by.remove(&from) && buffered.unacked_by.is_empty() {
+            self.send_buffer.remove(&seq);
+            if self.send_buffer.is_empty() {
                 fx.disarm(Timer::Repeat);
             }
         }
     }
 
-    fn on_repeat(&mut self, fx: &mut impl Effects<Self>) {
-        for (seq, kept) in &mut self.kept {
-            if core::mem::replace(&mut kept.fresh, false) {
+    fn on_retransmit_timer(&mut self, fx: &mut impl Effects<Self>) {
+        for (seq, buffered) in &mut self.send_buffer {
+            if core::mem::replace(&mut buffered.fresh, false) {
                 continue;
             }
-            for node in &kept.lacked_by {
+            for node in &buffered.unacked_by {
                 fx.mark("cast_repaired");
-                let (seq, payload) = (*seq, kept.payload.clone());
-                fx.send(*node, Frame::Data { seq, payload });
+                let (seq, payload) = (*seq, buffered.payload.clone());
+                fx.send(*node, IpMulticastMessage::Data { seq, payload });
             }
         }
-        if !self.kept.is_empty() {
-            fx.arm(Timer::Repeat, self.settings.every);
+        if !self.send_buffer.is_empty() {
+            fx.arm(Timer::Repeat, self.settings.period);
         }
     }
 
     fn on_nack(&mut self, from: NodeId, missing: &[u32], fx: &mut impl Effects<Self>) {
         for seq in missing.iter().copied().take(NACK_MAX) {
-            if let Some(kept) = self.kept.get(&seq) {
+            if let Some(buffered) = self.send_buffer.get(&seq) {
                 fx.mark("cast_repaired");
-                let payload = kept.payload.clone();
-                fx.send(from, Frame::Data { seq, payload });
-            } else if seq < self.casts {
+                let payload = buffered.payload.clone();
+                fx.send(from, IpMulticastMessage::Data { seq, payload });
+            } else if seq < self.next_seq {
                 fx.mark("cast_too_old");
             }
         }
     }
 }
 
-/// The receiver.
+/// Receiver role.
 impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
     fn on_data(&mut self, from: NodeId, seq: u32, payload: P, fx: &mut impl Effects<Self>) {
-        if self.settings.repair == Repair::Acks {
-            // Again for a copy: the first acknowledgement may have been lost.
-            fx.send(from, Frame::Ack { seq });
+        if self.settings.repair == RepairMode::Acks {
+            // Acknowledge duplicates too, because the first acknowledgment may have been lost.
+            fx.send(from, IpMulticastMessage::Ack { seq });
         }
         self.accept(from, seq, payload, fx);
-        self.is_not_silent(from);
+        self.record_sender_activity(from);
     }
 
-    fn on_session(&mut self, from: NodeId, casts: u32, fx: &mut impl Effects<Self>) {
-        self.learn(from, casts, fx);
-        self.is_not_silent(from);
-        self.ask_later(from, fx);
+    fn on_session(&mut self, from: NodeId, count: u32, fx: &mut impl Effects<Self>) {
+        self.update_count(from, count, fx);
+        self.record_sender_activity(from);
+        self.schedule_request(from, fx);
     }
 
-    /// A message of `origin` came, from whomever.
+    /// Handles a message from `origin`, received either directly or as a repair.
     fn accept(&mut self, origin: NodeId, seq: u32, payload: P, fx: &mut impl Effects<Self>) {
-        self.learn(origin, seq.saturating_add(1), fx);
-        let repairs = self.repairs();
-        let heard = self.heard.entry(origin).or_default();
-        if heard.insert(seq) {
-            if repairs {
-                heard.kept.insert(seq, payload.clone());
+        self.update_count(origin, seq.saturating_add(1), fx);
+        let peer_repair = self.uses_peer_repair();
+        let window = self.windows.entry(origin).or_default();
+        if window.insert(seq) {
+            if peer_repair {
+                window.buffer.insert(seq, payload.clone());
             }
             fx.indicate(Deliver { origin, payload });
         }
-        self.ask_later(origin, fx);
+        self.schedule_request(origin, fx);
     }
 
-    /// The caster is known to have cast so many messages.
-    fn learn(&mut self, origin: NodeId, casts: u32, fx: &mut impl Effects<Self>) {
-        let heard = self.heard.entry(origin).or_default();
-        if heard.learn(casts, self.settings.history) {
+    /// Records that `origin` has multicast at least `count` messages.
+    fn update_count(&mut self, origin: NodeId, count: u32, fx: &mut impl Effects<Self>) {
+        let window = self.windows.entry(origin).or_default();
+        if window.update_count(count, self.settings.history) {
             fx.mark("gap_given_up");
         }
     }
 
-    /// Sees to it that somebody is asked, if something is missing. It may only have been overtaken, so there is time until the
-    /// timer runs out.
-    fn ask_later(&mut self, origin: NodeId, fx: &mut impl Effects<Self>) {
-        let heard = self.heard.entry(origin).or_default();
-        let asks = matches!(self.settings.repair, Repair::Nacks(_));
-        if asks && !self.asking && heard.missing().next().is_some() {
-            self.asking = true;
-            fx.arm(Timer::Ask, self.settings.every);
+    /// Arms the request timer if a message is missing. The request is delayed because the message may only have been
+    /// reordered.
+    fn schedule_request(&mut self, origin: NodeId, fx: &mut impl Effects<Self>) {
+        let window = self.windows.entry(origin).or_default();
+        let uses_nacks = matches!(self.settings.repair, RepairMode::Nacks(_));
+        if uses_nacks && !self.request_timer_armed && window.missing().next().is_some() {
+            self.request_timer_armed = true;
+            fx.arm(Timer::Ask, self.settings.period);
         }
-        self.report_later(fx);
+        self.schedule_report(fx);
     }
 
-    fn on_ask(&mut self, fx: &mut impl Effects<Self>) {
-        let (me, nodes, repairs) = (fx.me(), fx.nodes(), self.repairs());
-        self.asking = false;
-        for (caster, heard) in &mut self.heard {
-            let missing: Vec<u32> = heard.missing().take(NACK_MAX).collect();
+    fn on_request_timer(&mut self, fx: &mut impl Effects<Self>) {
+        let (me, nodes, peer_repair) = (fx.me(), fx.nodes(), self.uses_peer_repair());
+        self.request_timer_armed = false;
+        for (sender, window) in &mut self.windows {
+            let missing: Vec<u32> = window.missing().take(NACK_MAX).collect();
             let Some(oldest) = missing.first() else {
-                heard.asked = None;
+                window.last_requested = None;
                 continue;
             };
-            self.asking = true;
-            let turn = if repairs {
-                heard.turn(*oldest, nodes)
+            self.request_timer_armed = true;
+            let turn = if peer_repair {
+                window.request_turn(*oldest, nodes)
             } else {
                 0
             };
-            let asked = in_turn(turn, *caster, me, nodes);
-            if asked == *caster {
-                fx.send(asked, Frame::Nack { missing });
+            let target = repair_target(turn, *sender, me, nodes);
+            if target == *sender {
+                fx.send(target, IpMulticastMessage::Nack { missing });
             } else {
-                let origin = *caster;
-                fx.send(asked, Frame::Request { origin, missing });
+                let origin = *sender;
+                fx.send(target, IpMulticastMessage::Request { origin, missing });
             }
         }
-        if self.asking {
-            fx.arm(Timer::Ask, self.settings.every);
+        if self.request_timer_armed {
+            fx.arm(Timer::Ask, self.settings.period);
         }
     }
 }
 
-/// The receiver where everybody repairs.
+/// Peer repair.
 impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
-    fn repairs(&self) -> bool {
-        self.settings.repair == Repair::Nacks(Repairers::Everybody)
+    fn uses_peer_repair(&self) -> bool {
+        self.settings.repair == RepairMode::Nacks(RepairSource::AnyMember)
     }
 
-    /// Can somebody else tell of this caster? A caster needs nobody to tell what it has cast, and names that nobody has, which
-    /// come from the network, may not fill the memory.
-    fn is_another(&self, origin: NodeId, fx: &mut impl Effects<Self>) -> bool {
-        self.repairs() && origin != fx.me() && origin.0 < fx.nodes()
+    /// Returns whether to accept repairs and reports about `origin` from peers.
+    ///
+    /// A process needs none for its own messages. Unknown node IDs are rejected so that invalid input cannot exhaust
+    /// memory.
+    fn accepts_peer_messages_about(&self, origin: NodeId, fx: &mut impl Effects<Self>) -> bool {
+        self.uses_peer_repair() && origin != fx.me() && origin.0 < fx.nodes()
     }
 
     fn on_request(
@@ -376,16 +413,16 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
         missing: &[u32],
         fx: &mut impl Effects<Self>,
     ) {
-        let Some(heard) = self.heard.get(&origin) else {
+        let Some(window) = self.windows.get(&origin) else {
             return;
         };
         for seq in missing.iter().copied().take(NACK_MAX) {
-            if let Some(payload) = heard.kept.get(&seq) {
+            if let Some(payload) = window.buffer.get(&seq) {
                 fx.mark("peer_repaired");
                 let payload = payload.clone();
                 fx.send(
                     from,
-                    Frame::Repair {
+                    IpMulticastMessage::Repair {
                         origin,
                         seq,
                         payload,
@@ -396,77 +433,86 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
     }
 
     fn on_repair(&mut self, origin: NodeId, seq: u32, payload: P, fx: &mut impl Effects<Self>) {
-        if self.is_another(origin, fx) {
+        if self.accepts_peer_messages_about(origin, fx) {
             self.accept(origin, seq, payload, fx);
         }
     }
 
-    fn on_report(&mut self, numbers: &[Number], fx: &mut impl Effects<Self>) {
-        for Number { origin, casts } in numbers.iter().copied().take(REPORT_MAX) {
-            if self.is_another(origin, fx) {
-                self.learn(origin, casts, fx);
-                let heard = self.heard.entry(origin).or_default();
-                // Who told less lacks something that is here, so the own number is still to be told.
-                heard.told |= heard.held().is_none_or(|held| held <= casts);
-                self.ask_later(origin, fx);
+    fn on_report(&mut self, counts: &[SenderCount], fx: &mut impl Effects<Self>) {
+        for SenderCount { origin, count } in counts.iter().copied().take(REPORT_MAX) {
+            if self.accepts_peer_messages_about(origin, fx) {
+                self.update_count(origin, count, fx);
+                let window = self.windows.entry(origin).or_default();
+                // A lower count means that the reporter is missing a message buffered here, so do not suppress our
+                // report.
+                window.announced |= window.buffered_end().is_none_or(|end| end <= count);
+                self.schedule_request(origin, fx);
             }
         }
     }
 
-    /// The caster spoke itself.
-    fn is_not_silent(&mut self, origin: NodeId) {
-        if self.repairs() {
-            self.heard.entry(origin).or_default().told = true;
+    /// Records that a message came directly from `origin`, which suppresses the next report about it.
+    fn record_sender_activity(&mut self, origin: NodeId) {
+        if self.uses_peer_repair() {
+            self.windows.entry(origin).or_default().announced = true;
         }
     }
 
-    /// Sees to it that numbers are told, once there is something to tell. In a group of two there is nobody to tell.
-    fn report_later(&mut self, fx: &mut impl Effects<Self>) {
-        if self.repairs() && !self.reporting && fx.nodes() > 2 {
-            self.reporting = true;
+    /// Arms the report timer if it is not yet armed. A group of two needs no reports, because there is no other
+    /// receiver.
+    fn schedule_report(&mut self, fx: &mut impl Effects<Self>) {
+        if self.uses_peer_repair() && !self.report_timer_armed && fx.nodes() > 2 {
+            self.report_timer_armed = true;
             self.arm_report(fx);
         }
     }
 
-    /// At moments that differ from process to process, so that one report keeps the others from being sent.
+    /// Arms the report timer with a random delay, so that the first report suppresses those of other processes.
     fn arm_report(&self, fx: &mut impl Effects<Self>) {
         let silence = Delay::Uniform {
-            min: self.settings.every.saturating_mul(SILENCE),
-            max: self.settings.every.saturating_mul(SILENCE + 1),
+            min: self.settings.period.saturating_mul(SILENCE_PERIODS),
+            max: self.settings.period.saturating_mul(SILENCE_PERIODS + 1),
         };
-        let law = silence.sampler().expect("the limits are in order");
-        let pause = fx.draw("report", &law);
-        fx.arm(Timer::Report, pause);
+        let sampler = silence
+            .sampler()
+            .expect("the minimum delay does not exceed the maximum");
+        let delay = fx.draw("report", &sampler);
+        fx.arm(Timer::Report, delay);
     }
 
-    fn on_silence(&mut self, fx: &mut impl Effects<Self>) {
-        let mut numbers = Vec::new();
-        for (origin, heard) in &mut self.heard {
-            let told = core::mem::replace(&mut heard.told, false);
-            if let (false, Some(casts)) = (told, heard.held()) {
+    fn on_report_timer(&mut self, fx: &mut impl Effects<Self>) {
+        let mut counts = Vec::new();
+        for (origin, window) in &mut self.windows {
+            let announced = core::mem::replace(&mut window.announced, false);
+            if let (false, Some(count)) = (announced, window.buffered_end()) {
                 let origin = *origin;
-                numbers.push(Number { origin, casts });
+                counts.push(SenderCount { origin, count });
             }
         }
-        for part in numbers.chunks(REPORT_MAX) {
-            let numbers = part.to_vec();
-            fx.send(Group::Others, Frame::Report { numbers });
+        for chunk in counts.chunks(REPORT_MAX) {
+            let counts = chunk.to_vec();
+            fx.send(Group::Others, IpMulticastMessage::Report { counts });
         }
         self.arm_report(fx);
     }
 }
 
-/// Whom to ask for messages of `caster`: first itself, then all others, from the one after `me` on. Each receiver begins with
-/// another, so that no process is asked by all of them at once.
-fn in_turn(turn: u32, caster: NodeId, me: NodeId, nodes: u32) -> NodeId {
+/// Returns the process to ask for messages from `sender`.
+///
+/// Turn 0 is the sender itself. Later turns cycle through the other processes, starting after `me`. Each receiver
+/// starts at a different peer, which spreads the repair load.
+fn repair_target(turn: u32, sender: NodeId, me: NodeId, nodes: u32) -> NodeId {
     if turn == 0 {
-        return caster;
+        return sender;
     }
     let (me, nodes) = (u64::from(me.0), u64::from(nodes));
-    let place_of_caster = (u64::from(caster.0) + nodes - me) % nodes;
-    let place = u64::from(turn);
-    let place = place + u64::from(place >= place_of_caster);
-    NodeId(u32::try_from((me + place) % nodes).expect("below the number of processes"))
+    let sender_offset = (u64::from(sender.0) + nodes - me) % nodes;
+    let offset = u64::from(turn);
+    let offset = offset + u64::from(offset >= sender_offset);
+    NodeId(
+        u32::try_from((me + offset) % nodes)
+            .expect("the remainder is less than the number of processes"),
+    )
 }
 
 #[cfg(test)]

@@ -1,39 +1,39 @@
 use super::*;
-use sim_core::kernel::rig::Rig;
+use sim_core::kernel::test_harness::TestHarness;
 
-const EVERY: Span = Span::from_millis(100);
+const PERIOD: SimDuration = SimDuration::from_millis(100);
 
-const NACKS: Repair = Repair::Nacks(Repairers::Caster);
+const NACKS: RepairMode = RepairMode::Nacks(RepairSource::Sender);
 
-const EVERYBODY: Repair = Repair::Nacks(Repairers::Everybody);
+const PEER_REPAIR: RepairMode = RepairMode::Nacks(RepairSource::AnyMember);
 
-/// How long a receiver waits before it tells what nobody else has told.
-const SILENT_US: u32 = 250_000;
+/// The scripted delay of the report timer, in microseconds.
+const REPORT_DELAY_US: u32 = 250_000;
 
 type Layer = IpMulticast<u8, FairLoss>;
 
-fn rig(repair: Repair, history: u32) -> Rig<Layer> {
-    let mut rig = Rig::new(Layer::new(Settings {
+fn setup(repair: RepairMode, history: u32) -> TestHarness<Layer> {
+    let mut harness = TestHarness::new(Layer::new(Settings {
         repair,
-        every: EVERY,
+        period: PERIOD,
         history,
     }));
-    rig.choices(&[SILENT_US; 32]);
-    rig
+    harness.choices(&[REPORT_DELAY_US; 32]);
+    harness
 }
 
-fn from(from: u32, msg: Frame<u8>) -> Arrival<Frame<u8>> {
+fn from(from: u32, msg: IpMulticastMessage<u8>) -> Arrival<IpMulticastMessage<u8>> {
     Arrival {
         from: NodeId(from),
         msg,
     }
 }
 
-fn data(seq: u32) -> Frame<u8> {
-    Frame::Data { seq, payload: 7 }
+fn data(seq: u32) -> IpMulticastMessage<u8> {
+    IpMulticastMessage::Data { seq, payload: 7 }
 }
 
-fn sends(to: impl Into<Group>, msg: Frame<u8>) -> Effect<Layer> {
+fn sends(to: impl Into<Group>, msg: IpMulticastMessage<u8>) -> Effect<Layer> {
     Effect::Request(Transmit { to: to.into(), msg })
 }
 
@@ -44,128 +44,153 @@ fn delivers(origin: u32) -> Effect<Layer> {
     })
 }
 
-fn request(origin: u32, missing: &[u32]) -> Frame<u8> {
-    Frame::Request {
+fn request(origin: u32, missing: &[u32]) -> IpMulticastMessage<u8> {
+    IpMulticastMessage::Request {
         origin: NodeId(origin),
         missing: missing.to_vec(),
     }
 }
 
-fn repair(origin: u32, seq: u32) -> Frame<u8> {
-    Frame::Repair {
+fn repair(origin: u32, seq: u32) -> IpMulticastMessage<u8> {
+    IpMulticastMessage::Repair {
         origin: NodeId(origin),
         seq,
         payload: 7,
     }
 }
 
-fn report(numbers: &[(u32, u32)]) -> Frame<u8> {
-    let number = |(origin, casts): &(u32, u32)| Number {
+fn report(counts: &[(u32, u32)]) -> IpMulticastMessage<u8> {
+    let number = |(origin, count): &(u32, u32)| SenderCount {
         origin: NodeId(*origin),
-        casts: *casts,
+        count: *count,
     };
-    let numbers = numbers.iter().map(number).collect();
-    Frame::Report { numbers }
+    let counts = counts.iter().map(number).collect();
+    IpMulticastMessage::Report { counts }
 }
 
-fn nack(missing: &[u32]) -> Frame<u8> {
+fn nack(missing: &[u32]) -> IpMulticastMessage<u8> {
     let missing = missing.to_vec();
-    Frame::Nack { missing }
+    IpMulticastMessage::Nack { missing }
 }
 
-fn waits_to_report() -> Effect<Layer> {
-    Effect::Arm(Timer::Report, Span::from_micros(u64::from(SILENT_US)))
+fn arms_report() -> Effect<Layer> {
+    Effect::Arm(
+        Timer::Report,
+        SimDuration::from_micros(u64::from(REPORT_DELAY_US)),
+    )
 }
 
 fn arms(timer: Timer) -> Effect<Layer> {
-    Effect::Arm(timer, EVERY)
+    Effect::Arm(timer, PERIOD)
 }
 
 #[test]
-fn the_caster_repeats_to_those_who_did_not_acknowledge() {
-    let mut rig = rig(Repair::Acks, 8);
-    let cast = rig.request(Cast(7)).effects();
+fn sender_retransmits_unacknowledged_messages() {
+    let mut harness = setup(RepairMode::Acks, 8);
+    let effects = harness.request(Broadcast(7)).effects();
     let sent = sends(Group::Others, data(0));
-    assert_eq!(cast, [delivers(0), sent, arms(Timer::Repeat)]);
+    assert_eq!(effects, [delivers(0), sent, arms(Timer::Repeat)]);
 
-    rig.indication(from(1, Frame::Ack { seq: 0 }));
-    let fresh = rig.timer(Timer::Repeat).effects();
-    assert_eq!(fresh, [arms(Timer::Repeat)], "there was no full period yet");
-    let again = rig.timer(Timer::Repeat).effects();
-    assert_eq!(again, [sends(NodeId(2), data(0)), arms(Timer::Repeat)]);
-
-    let acked = rig.indication(from(2, Frame::Ack { seq: 0 })).effects();
-    assert_eq!(acked, [Effect::Disarm(Timer::Repeat)]);
-    assert_eq!(rig.marks(), ["cast_repaired"]);
-}
-
-/// BEB2 No duplication; but an acknowledgement may have been lost, so there is another one.
-#[test]
-fn a_copy_is_acknowledged_and_not_delivered() {
-    let mut rig = rig(Repair::Acks, 8);
-    let ack = || sends(NodeId(1), Frame::Ack { seq: 0 });
-    let first = rig.indication(from(1, data(0))).effects();
-    assert_eq!(first, [ack(), delivers(1)]);
-    assert_eq!(rig.indication(from(1, data(0))).effects(), [ack()]);
-}
-
-#[test]
-fn a_receiver_asks_for_what_a_number_has_jumped_over() {
-    let mut rig = rig(NACKS, 8);
-    assert_eq!(rig.indication(from(1, data(0))).effects(), [delivers(1)]);
-    let gap = rig.indication(from(1, data(3))).effects();
-    assert_eq!(gap, [delivers(1), arms(Timer::Ask)]);
-    let late = rig.indication(from(1, data(2))).effects();
-    assert_eq!(late, [delivers(1)], "it was only overtaken");
-    let missing = [1].into();
-    let asked = rig.timer(Timer::Ask).effects();
+    harness.indication(from(1, IpMulticastMessage::Ack { seq: 0 }));
+    let fresh = harness.timer(Timer::Repeat).effects();
     assert_eq!(
-        asked,
-        [sends(NodeId(1), Frame::Nack { missing }), arms(Timer::Ask)]
+        fresh,
+        [arms(Timer::Repeat)],
+        "a full period has not elapsed yet"
     );
-    assert_eq!(rig.indication(from(1, data(1))).effects(), [delivers(1)]);
-    assert_eq!(rig.timer(Timer::Ask).effects(), [], "nothing is missing");
+    let retransmitted = harness.timer(Timer::Repeat).effects();
+    assert_eq!(
+        retransmitted,
+        [sends(NodeId(2), data(0)), arms(Timer::Repeat)]
+    );
+
+    let acked = harness
+        .indication(from(2, IpMulticastMessage::Ack { seq: 0 }))
+        .effects();
+    assert_eq!(acked, [Effect::Disarm(Timer::Repeat)]);
+    assert_eq!(harness.marks(), ["cast_repaired"]);
 }
 
-/// No number jumps over the last message: the caster has to tell that it was cast.
+/// BEB2 No duplication. The duplicate is acknowledged because the first acknowledgment may have been lost.
 #[test]
-fn the_loss_of_the_last_message_is_seen_by_the_number_that_the_caster_tells() {
-    let mut caster = rig(NACKS, 8);
-    caster.request(Cast(7)).effects();
-    let told = caster.timer(Timer::Tell).effects();
-    let number = Frame::Session { casts: 1 };
+fn duplicate_is_acknowledged_but_not_delivered() {
+    let mut harness = setup(RepairMode::Acks, 8);
+    let ack = || sends(NodeId(1), IpMulticastMessage::Ack { seq: 0 });
+    let first = harness.indication(from(1, data(0))).effects();
+    assert_eq!(first, [ack(), delivers(1)]);
+    assert_eq!(harness.indication(from(1, data(0))).effects(), [ack()]);
+}
+
+#[test]
+fn receiver_nacks_sequence_gap() {
+    let mut harness = setup(NACKS, 8);
     assert_eq!(
-        told,
+        harness.indication(from(1, data(0))).effects(),
+        [delivers(1)]
+    );
+    let gap = harness.indication(from(1, data(3))).effects();
+    assert_eq!(gap, [delivers(1), arms(Timer::Ask)]);
+    let late = harness.indication(from(1, data(2))).effects();
+    assert_eq!(late, [delivers(1)], "the message was only reordered");
+    let missing = [1].into();
+    let effects = harness.timer(Timer::Ask).effects();
+    assert_eq!(
+        effects,
+        [
+            sends(NodeId(1), IpMulticastMessage::Nack { missing }),
+            arms(Timer::Ask)
+        ]
+    );
+    assert_eq!(
+        harness.indication(from(1, data(1))).effects(),
+        [delivers(1)]
+    );
+    assert_eq!(
+        harness.timer(Timer::Ask).effects(),
+        [],
+        "no message is missing"
+    );
+}
+
+/// Losing the last message leaves no gap, so only a session message reveals the loss.
+#[test]
+fn session_message_reveals_tail_loss() {
+    let mut sender = setup(NACKS, 8);
+    sender.request(Broadcast(7)).effects();
+    let effects = sender.timer(Timer::Tell).effects();
+    let number = IpMulticastMessage::Session { count: 1 };
+    assert_eq!(
+        effects,
         [sends(Group::Others, number.clone()), arms(Timer::Tell)]
     );
 
-    let mut receiver = rig(NACKS, 8);
-    let heard = receiver.indication(from(1, number)).effects();
-    assert_eq!(heard, [arms(Timer::Ask)]);
+    let mut receiver = setup(NACKS, 8);
+    let observed = receiver.indication(from(1, number)).effects();
+    assert_eq!(observed, [arms(Timer::Ask)]);
 
     let missing = [0, 5].into();
-    let repaired = caster
-        .indication(from(2, Frame::Nack { missing }))
+    let repaired = sender
+        .indication(from(2, IpMulticastMessage::Nack { missing }))
         .effects();
     assert_eq!(repaired, [sends(NodeId(2), data(0))]);
 }
 
-/// Memory is bounded: what is older than the history is forgotten by the caster, and given up by a receiver.
+/// Memory is bounded: the sender evicts messages older than the history, and receivers abandon them.
 #[test]
-fn what_is_older_than_the_history_is_lost() {
-    let mut caster = rig(NACKS, 2);
+fn messages_older_than_history_are_lost() {
+    let mut sender = setup(NACKS, 2);
     for _ in 0..3 {
-        caster.request(Cast(7));
+        sender.request(Broadcast(7));
     }
-    caster.effects();
+    sender.effects();
     let missing = [0, 1].into();
-    let repaired = caster
-        .indication(from(2, Frame::Nack { missing }))
+    let repaired = sender
+        .indication(from(2, IpMulticastMessage::Nack { missing }))
         .effects();
     assert_eq!(repaired, [sends(NodeId(2), data(1))]);
-    assert_eq!(caster.marks(), ["cast_too_old", "cast_repaired"]);
+    assert_eq!(sender.marks(), ["cast_too_old", "cast_repaired"]);
 
-    let mut receiver = rig(NACKS, 2);
+    let mut receiver = setup(NACKS, 2);
     receiver.indication(from(1, data(2)));
     assert_eq!(receiver.marks(), ["gap_given_up"]);
     receiver.effects();
@@ -175,224 +200,275 @@ fn what_is_older_than_the_history_is_lost() {
         [delivers(1)]
     );
 
-    let mut caster = rig(Repair::Acks, 2);
+    let mut sender = setup(RepairMode::Acks, 2);
     for _ in 0..3 {
-        caster.request(Cast(7));
+        sender.request(Broadcast(7));
     }
-    assert_eq!(caster.marks(), ["cast_too_old"]);
-    assert_eq!(caster.layer.kept.len(), 2);
+    assert_eq!(sender.marks(), ["cast_too_old"]);
+    assert_eq!(sender.layer.send_buffer.len(), 2);
 }
 
-/// Numbers come from the network, and no number may stop the program or fill the memory.
+/// Sequence numbers are untrusted input. No value may cause a panic or exhaust memory.
 #[test]
-fn the_highest_numbers_do_no_harm() {
-    for settings in [Repair::Acks, NACKS, EVERYBODY] {
-        let mut rig = rig(settings, 4);
-        rig.indication(from(1, data(u32::MAX)))
+fn handles_maximum_sequence_numbers() {
+    for settings in [RepairMode::Acks, NACKS, PEER_REPAIR] {
+        let mut harness = setup(settings, 4);
+        harness
+            .indication(from(1, data(u32::MAX)))
             .indication(from(1, data(u32::MAX - 1)))
-            .indication(from(1, Frame::Session { casts: u32::MAX }))
-            .indication(from(1, Frame::Ack { seq: u32::MAX }));
-        rig.indication(from(1, nack(&[u32::MAX])))
+            .indication(from(1, IpMulticastMessage::Session { count: u32::MAX }))
+            .indication(from(1, IpMulticastMessage::Ack { seq: u32::MAX }));
+        harness
+            .indication(from(1, nack(&[u32::MAX])))
             .indication(from(2, request(1, &[u32::MAX])))
             .indication(from(2, repair(1, u32::MAX)))
             .indication(from(2, report(&[(1, u32::MAX)])));
-        rig.timer(Timer::Ask).timer(Timer::Ask);
-        let heard = &rig.layer.heard[&NodeId(1)];
-        assert!(heard.missing().count() <= 4 && heard.above.len() <= 4);
-        assert!(heard.kept.len() <= 4);
+        harness.timer(Timer::Ask).timer(Timer::Ask);
+        let observed = &harness.layer.windows[&NodeId(1)];
+        assert!(observed.missing().count() <= 4 && observed.out_of_order.len() <= 4);
+        assert!(observed.buffer.len() <= 4);
     }
 }
 
-/// SRM: any member that holds the message answers.
+/// As in SRM, any member that has the message can send a repair.
 #[test]
-fn a_receiver_answers_for_the_caster() {
-    let mut holds = rig(EVERYBODY, 8);
-    let came = holds.indication(from(1, data(0))).effects();
-    assert_eq!(came, [delivers(1), waits_to_report()]);
-    let answer = holds.indication(from(2, request(1, &[0, 5]))).effects();
-    assert_eq!(answer, [sends(NodeId(2), repair(1, 0))]);
-    assert_eq!(holds.marks(), ["peer_repaired"]);
-    let of_another = holds.indication(from(1, request(2, &[0]))).effects();
-    assert_eq!(of_another, [], "nothing came from process 2");
+fn peer_responds_to_repair_request() {
+    let mut peer = setup(PEER_REPAIR, 8);
+    let effects = peer.indication(from(1, data(0))).effects();
+    assert_eq!(effects, [delivers(1), arms_report()]);
+    let response = peer.indication(from(2, request(1, &[0, 5]))).effects();
+    assert_eq!(response, [sends(NodeId(2), repair(1, 0))]);
+    assert_eq!(peer.marks(), ["peer_repaired"]);
+    let other_origin = peer.indication(from(1, request(2, &[0]))).effects();
+    assert_eq!(other_origin, [], "no message from process 2 is buffered");
 
-    let mut keeps_nothing = rig(NACKS, 8);
-    keeps_nothing.indication(from(1, data(0))).effects();
-    let answer = keeps_nothing.indication(from(2, request(1, &[0])));
-    assert_eq!(answer.effects(), []);
+    let mut nack_only = setup(NACKS, 8);
+    nack_only.indication(from(1, data(0))).effects();
+    let response = nack_only.indication(from(2, request(1, &[0])));
+    assert_eq!(response.effects(), []);
 }
 
-/// BEB2 No duplication: answers may come from several, and from the caster itself. And who was helped helps.
+/// BEB2 No duplication: several peers and the sender may all retransmit a message. A repaired message is buffered for
+/// further repairs.
 #[test]
-fn a_repair_is_delivered_once_and_kept() {
-    let mut rig = rig(EVERYBODY, 8);
-    let came = rig.indication(from(2, repair(1, 0))).effects();
-    assert_eq!(came, [delivers(1), waits_to_report()]);
-    assert_eq!(rig.indication(from(2, repair(1, 0))).effects(), []);
-    assert_eq!(rig.indication(from(1, data(0))).effects(), []);
-    let answer = rig.indication(from(2, request(1, &[0]))).effects();
-    assert_eq!(answer, [sends(NodeId(2), repair(1, 0))]);
+fn repair_is_delivered_once_and_buffered() {
+    let mut harness = setup(PEER_REPAIR, 8);
+    let effects = harness.indication(from(2, repair(1, 0))).effects();
+    assert_eq!(effects, [delivers(1), arms_report()]);
+    assert_eq!(harness.indication(from(2, repair(1, 0))).effects(), []);
+    assert_eq!(harness.indication(from(1, data(0))).effects(), []);
+    let response = harness.indication(from(2, request(1, &[0]))).effects();
+    assert_eq!(response, [sends(NodeId(2), repair(1, 0))]);
 }
 
-/// One request a period, to the caster first. Who has helped is asked again, who has not is not.
+/// A receiver sends one request per period, starting with the sender. It asks the same process again only if the
+/// previous request made progress.
 #[test]
-fn asks_the_caster_first_and_then_the_others_in_turn() {
-    let mut rig = rig(EVERYBODY, 8);
-    rig.as_node(NodeId(1), 5);
-    let told = rig.indication(from(3, Frame::Session { casts: 2 }));
-    assert_eq!(told.effects(), [arms(Timer::Ask), waits_to_report()]);
+fn requests_sender_first_then_peers_round_robin() {
+    let mut harness = setup(PEER_REPAIR, 8);
+    harness.as_node(NodeId(1), 5);
+    let effects = harness.indication(from(3, IpMulticastMessage::Session { count: 2 }));
+    assert_eq!(effects.effects(), [arms(Timer::Ask), arms_report()]);
 
-    let ask = |rig: &mut Rig<Layer>| rig.timer(Timer::Ask).effects();
-    let asks = |node, frame| [sends(NodeId(node), frame), arms(Timer::Ask)];
-    assert_eq!(ask(&mut rig), asks(3, nack(&[0, 1])));
-    assert_eq!(ask(&mut rig), asks(2, request(3, &[0, 1])));
-    assert_eq!(ask(&mut rig), asks(4, request(3, &[0, 1])));
-    rig.indication(from(4, repair(3, 0))).effects();
-    assert_eq!(ask(&mut rig), asks(4, request(3, &[1])));
-    assert_eq!(ask(&mut rig), asks(0, request(3, &[1])));
-    assert_eq!(ask(&mut rig), asks(3, nack(&[1])), "and from the beginning");
-    assert_eq!(ask(&mut rig), asks(2, request(3, &[1])));
-    rig.indication(from(2, repair(3, 1))).effects();
-    assert_eq!(ask(&mut rig), [], "nothing is missing");
+    let fire_request_timer = |harness: &mut TestHarness<Layer>| harness.timer(Timer::Ask).effects();
+    let requests = |node, frame| [sends(NodeId(node), frame), arms(Timer::Ask)];
+    assert_eq!(fire_request_timer(&mut harness), requests(3, nack(&[0, 1])));
+    assert_eq!(
+        fire_request_timer(&mut harness),
+        requests(2, request(3, &[0, 1]))
+    );
+    assert_eq!(
+        fire_request_timer(&mut harness),
+        requests(4, request(3, &[0, 1]))
+    );
+    harness.indication(from(4, repair(3, 0))).effects();
+    assert_eq!(
+        fire_request_timer(&mut harness),
+        requests(4, request(3, &[1]))
+    );
+    assert_eq!(
+        fire_request_timer(&mut harness),
+        requests(0, request(3, &[1]))
+    );
+    assert_eq!(
+        fire_request_timer(&mut harness),
+        requests(3, nack(&[1])),
+        "the order wraps around to the sender"
+    );
+    assert_eq!(
+        fire_request_timer(&mut harness),
+        requests(2, request(3, &[1]))
+    );
+    harness.indication(from(2, repair(3, 1))).effects();
+    assert_eq!(
+        fire_request_timer(&mut harness),
+        [],
+        "no message is missing"
+    );
 
-    rig.indication(from(0, report(&[(3, 3)]))).effects();
-    assert_eq!(ask(&mut rig), asks(3, nack(&[2])), "another gap");
+    harness.indication(from(0, report(&[(3, 3)]))).effects();
+    assert_eq!(
+        fire_request_timer(&mut harness),
+        requests(3, nack(&[2])),
+        "a new gap starts with the sender"
+    );
 }
 
-/// Whoever asks: a process is never asked for its own messages by name, and nobody asks itself.
+/// The round-robin order includes every other process exactly once and never the requester.
 #[test]
-fn every_other_process_has_its_turn() {
+fn round_robin_covers_every_other_process() {
     for nodes in 2..7 {
-        for (me, caster) in (0..nodes).flat_map(|me| (0..nodes).map(move |caster| (me, caster))) {
-            if me == caster {
+        for (me, sender) in (0..nodes).flat_map(|me| (0..nodes).map(move |sender| (me, sender))) {
+            if me == sender {
                 continue;
             }
-            let turns = (0..nodes - 1).map(|turn| in_turn(turn, NodeId(caster), NodeId(me), nodes));
-            let asked: BTreeSet<NodeId> = turns.collect();
+            let turns =
+                (0..nodes - 1).map(|turn| repair_target(turn, NodeId(sender), NodeId(me), nodes));
+            let effects: BTreeSet<NodeId> = turns.collect();
             let others: BTreeSet<NodeId> =
                 (0..nodes).filter(|node| *node != me).map(NodeId).collect();
-            assert_eq!(asked, others, "{me} of {nodes} about {caster}");
+            assert_eq!(
+                effects, others,
+                "requester {me}, {nodes} processes, sender {sender}"
+            );
         }
     }
 }
 
-/// A caster that has crashed tells no number, and who has missed its last message would never know.
+/// A crashed sender sends no session messages. Without reports, a receiver could not detect the loss of its last
+/// message.
 #[test]
-fn the_number_of_a_silent_caster_is_told_by_others() {
-    let mut rig = rig(EVERYBODY, 8);
-    rig.indication(from(1, data(0))).effects();
-    let heard_of = rig.timer(Timer::Report).effects();
-    assert_eq!(heard_of, [waits_to_report()], "it spoke since the start");
-    let silent = rig.timer(Timer::Report).effects();
-    let tells = [sends(Group::Others, report(&[(1, 1)])), waits_to_report()];
-    assert_eq!(silent, tells);
+fn receiver_reports_count_of_silent_sender() {
+    let mut harness = setup(PEER_REPAIR, 8);
+    harness.indication(from(1, data(0))).effects();
+    let active = harness.timer(Timer::Report).effects();
+    assert_eq!(
+        active,
+        [arms_report()],
+        "the sender was active in this interval"
+    );
+    let silent = harness.timer(Timer::Report).effects();
+    let reports = [sends(Group::Others, report(&[(1, 1)])), arms_report()];
+    assert_eq!(silent, reports);
 
-    rig.indication(from(2, report(&[(1, 1)]))).effects();
-    let told = rig.timer(Timer::Report).effects();
-    assert_eq!(told, [waits_to_report()], "somebody else did");
+    harness.indication(from(2, report(&[(1, 1)]))).effects();
+    let effects = harness.timer(Timer::Report).effects();
+    assert_eq!(
+        effects,
+        [arms_report()],
+        "a peer's report suppresses this one"
+    );
 
-    rig.indication(from(1, data(1))).timer(Timer::Report);
-    rig.indication(from(2, report(&[(1, 1)]))).effects();
-    let more = rig.timer(Timer::Report).effects();
-    let tells = [sends(Group::Others, report(&[(1, 2)])), waits_to_report()];
-    assert_eq!(more, tells, "who told lacks something");
+    harness.indication(from(1, data(1))).timer(Timer::Report);
+    harness.indication(from(2, report(&[(1, 1)]))).effects();
+    let more = harness.timer(Timer::Report).effects();
+    let reports = [sends(Group::Others, report(&[(1, 2)])), arms_report()];
+    assert_eq!(
+        more, reports,
+        "a report with a lower count does not suppress this one"
+    );
 
-    let lacks = rig.indication(from(2, report(&[(1, 3)]))).effects();
-    assert_eq!(lacks, [arms(Timer::Ask)]);
-    rig.indication(from(1, Frame::Session { casts: 3 }));
-    assert_eq!(rig.timer(Timer::Report).effects(), [waits_to_report()]);
+    let behind = harness.indication(from(2, report(&[(1, 3)]))).effects();
+    assert_eq!(behind, [arms(Timer::Ask)]);
+    harness.indication(from(1, IpMulticastMessage::Session { count: 3 }));
+    assert_eq!(harness.timer(Timer::Report).effects(), [arms_report()]);
 }
 
-/// Reports are of what one can repair: else all would be told of messages, and ask for them, which nobody has.
+/// A process reports only messages that it can repair. Otherwise all processes would request messages that none of them
+/// has.
 #[test]
-fn a_number_that_was_only_told_is_not_told_on() {
-    let mut rig = rig(EVERYBODY, 8);
-    rig.indication(from(1, Frame::Session { casts: 2 }));
-    rig.timer(Timer::Report).effects();
-    assert_eq!(rig.timer(Timer::Report).effects(), [waits_to_report()]);
+fn does_not_report_unbuffered_messages() {
+    let mut harness = setup(PEER_REPAIR, 8);
+    harness.indication(from(1, IpMulticastMessage::Session { count: 2 }));
+    harness.timer(Timer::Report).effects();
+    assert_eq!(harness.timer(Timer::Report).effects(), [arms_report()]);
 }
 
-/// Many casters do not fit into one datagram.
+/// A report about many senders does not fit into one datagram.
 #[test]
-fn a_long_report_is_sent_in_parts() {
-    let mut rig = rig(EVERYBODY, 8);
-    rig.as_node(NodeId(0), 100);
-    for caster in 1..=65 {
-        rig.indication(from(caster, data(0)));
+fn long_report_is_split() {
+    let mut harness = setup(PEER_REPAIR, 8);
+    harness.as_node(NodeId(0), 100);
+    for sender in 1..=65 {
+        harness.indication(from(sender, data(0)));
     }
-    rig.timer(Timer::Report).effects();
-    let silent = rig.timer(Timer::Report).effects();
-    let numbers: Vec<(u32, u32)> = (1..=65).map(|caster| (caster, 1)).collect();
-    let parts = numbers
+    harness.timer(Timer::Report).effects();
+    let silent = harness.timer(Timer::Report).effects();
+    let counts: Vec<(u32, u32)> = (1..=65).map(|sender| (sender, 1)).collect();
+    let parts = counts
         .chunks(64)
         .map(|part| sends(Group::Others, report(part)));
-    let expected: Vec<_> = parts.chain([waits_to_report()]).collect();
+    let expected: Vec<_> = parts.chain([arms_report()]).collect();
     assert_eq!(silent, expected);
 }
 
-/// Memory is bounded, and what is older than the history is lost for everybody.
+/// Memory is bounded: a message older than the history can no longer be repaired.
 #[test]
-fn a_receiver_keeps_the_last_messages_of_each_caster() {
-    let mut rig = rig(EVERYBODY, 4);
+fn receiver_buffers_recent_messages_per_sender() {
+    let mut harness = setup(PEER_REPAIR, 4);
     for seq in 0..100 {
-        rig.indication(from(1, data(seq)))
+        harness
+            .indication(from(1, data(seq)))
             .indication(from(2, repair(1, seq)))
             .indication(from(2, data(seq)));
     }
-    rig.effects();
-    for heard in rig.layer.heard.values() {
-        let kept: Vec<u32> = heard.kept.keys().copied().collect();
+    harness.effects();
+    for observed in harness.layer.windows.values() {
+        let kept: Vec<u32> = observed.buffer.keys().copied().collect();
         assert_eq!(kept, [96, 97, 98, 99]);
     }
-    let answer = rig.indication(from(2, request(1, &[95, 96]))).effects();
-    assert_eq!(answer, [sends(NodeId(2), repair(1, 96))]);
-    assert_eq!(rig.indication(from(2, repair(1, 95))).effects(), []);
+    let response = harness.indication(from(2, request(1, &[95, 96]))).effects();
+    assert_eq!(response, [sends(NodeId(2), repair(1, 96))]);
+    assert_eq!(harness.indication(from(2, repair(1, 95))).effects(), []);
 
-    rig.indication(from(2, report(&[(1, 110)]))).effects();
-    assert_eq!(rig.layer.heard[&NodeId(1)].kept.len(), 0);
-    assert_eq!(rig.marks(), ["peer_repaired", "gap_given_up"]);
+    harness.indication(from(2, report(&[(1, 110)]))).effects();
+    assert_eq!(harness.layer.windows[&NodeId(1)].buffer.len(), 0);
+    assert_eq!(harness.marks(), ["peer_repaired", "gap_given_up"]);
 }
 
-/// What others say of one's own messages, or of processes that there are not, is no news.
+/// A process ignores reports, repairs and requests about its own messages or about unknown processes.
 #[test]
-fn own_and_unknown_names_are_ignored() {
-    let mut rig = rig(EVERYBODY, 8);
-    rig.indication(from(1, report(&[(0, 5), (3, 5)])))
+fn ignores_own_and_unknown_origins() {
+    let mut harness = setup(PEER_REPAIR, 8);
+    harness
+        .indication(from(1, report(&[(0, 5), (3, 5)])))
         .indication(from(1, repair(0, 5)))
         .indication(from(1, repair(3, 5)))
         .indication(from(1, request(0, &[5])));
-    assert_eq!(rig.effects(), []);
-    assert!(rig.layer.heard.is_empty());
+    assert_eq!(harness.effects(), []);
+    assert!(harness.layer.windows.is_empty());
 }
 
-/// While casters tell their numbers and nothing is missing, receivers say nothing at all.
+/// Receivers send nothing while session messages arrive and no message is missing.
 #[test]
-fn nothing_is_sent_for_what_nobody_lacks() {
-    let mut rig = rig(EVERYBODY, 8);
-    rig.indication(from(1, data(0))).effects();
+fn receivers_send_nothing_without_loss() {
+    let mut harness = setup(PEER_REPAIR, 8);
+    harness.indication(from(1, data(0))).effects();
     for _ in 0..8 {
-        rig.indication(from(1, Frame::Session { casts: 1 }));
-        rig.timer(Timer::Report);
-        assert_eq!(rig.effects(), [waits_to_report()]);
+        harness.indication(from(1, IpMulticastMessage::Session { count: 1 }));
+        harness.timer(Timer::Report);
+        assert_eq!(harness.effects(), [arms_report()]);
     }
-    assert!(!rig.layer.asking);
+    assert!(!harness.layer.request_timer_armed);
 }
 
-/// A group whose process 0 has crashed. Messages take no time, and none is lost.
+/// A group in which process 0 has crashed. The network has no delay and no loss.
 struct Survivors {
-    rigs: BTreeMap<u32, Rig<Layer>>,
+    harnesses: BTreeMap<u32, TestHarness<Layer>>,
     delivered: BTreeMap<u32, u32>,
 }
 
 impl Survivors {
-    /// Process 0 has cast three messages: process 1 has all of them, process 2 the last, process 3 the first, process 4 none.
-    fn new(repair: Repair, history: u32) -> Self {
-        let rigs = (1..5).map(|me| {
-            let mut rig = rig(repair, history);
-            rig.as_node(NodeId(me), 5);
-            (me, rig)
+    /// Creates the group after process 0 has multicast three messages. Process 1 has received all of them, process 2
+    /// the last, process 3 the first and process 4 none.
+    fn new(repair: RepairMode, history: u32) -> Self {
+        let harnesses = (1..5).map(|me| {
+            let mut harness = setup(repair, history);
+            harness.as_node(NodeId(me), 5);
+            (me, harness)
         });
         let mut survivors = Survivors {
-            rigs: rigs.collect(),
+            harnesses: harnesses.collect(),
             delivered: (1..5).map(|node| (node, 0)).collect(),
         };
         for (to, seq) in [(1, 0), (1, 1), (1, 2), (2, 2), (3, 0)] {
@@ -401,12 +477,12 @@ impl Survivors {
         survivors
     }
 
-    /// One event, and all that follows from it without a timer.
+    /// Handles an event and recursively delivers all resulting messages. Does not fire timers.
     fn on(&mut self, at: u32, event: Event<Layer>) {
-        let Some(rig) = self.rigs.get_mut(&at) else {
+        let Some(harness) = self.harnesses.get_mut(&at) else {
             return;
         };
-        for effect in rig.on(event).effects() {
+        for effect in harness.on(event).effects() {
             match effect {
                 Effect::Indicate(_) => *self.delivered.entry(at).or_default() += 1,
                 Effect::Request(Transmit { to, msg }) => {
@@ -423,13 +499,13 @@ impl Survivors {
         }
     }
 
-    /// Lets all timers run out that are armed, at one process after another.
-    fn timers(&mut self) {
+    /// Fires all armed timers, one process at a time.
+    fn fire_timers(&mut self) {
         for at in 1..5 {
-            if self.rigs[&at].layer.reporting {
+            if self.harnesses[&at].layer.report_timer_armed {
                 self.on(at, Event::Timer(Timer::Report));
             }
-            if self.rigs[&at].layer.asking {
+            if self.harnesses[&at].layer.request_timer_armed {
                 self.on(at, Event::Timer(Timer::Ask));
             }
         }
@@ -437,17 +513,17 @@ impl Survivors {
 
     fn delivered(mut self) -> Vec<u32> {
         for _ in 0..8 {
-            self.timers();
+            self.fire_timers();
         }
         self.delivered.into_values().collect()
     }
 }
 
-/// RB4 Agreement, as long as what is missing is among the last messages.
+/// RB4 Agreement holds if all missing messages are within the history.
 #[test]
-fn what_one_survivor_has_all_get() {
-    assert_eq!(Survivors::new(EVERYBODY, 3).delivered(), [3, 3, 3, 3]);
+fn peer_repair_gives_agreement_after_sender_crash() {
+    assert_eq!(Survivors::new(PEER_REPAIR, 3).delivered(), [3, 3, 3, 3]);
     assert_eq!(Survivors::new(NACKS, 3).delivered(), [3, 1, 1, 0]);
-    let lost = Survivors::new(EVERYBODY, 2).delivered();
-    assert_eq!(lost, [3, 2, 3, 2], "the first message is too old");
+    let lost = Survivors::new(PEER_REPAIR, 2).delivered();
+    assert_eq!(lost, [3, 2, 3, 2], "the first message has left the history");
 }

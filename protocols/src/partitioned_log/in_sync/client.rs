@@ -1,51 +1,53 @@
-//! Producers and consumers find the leader: what they say to the broker goes to whoever leads.
+//! Leader discovery for producers and consumers: redirects their messages to the current leader.
 
 use core::convert::identity;
 use core::mem;
 
 use alloc::vec::Vec;
 
-use sim_core::kernel::invariant::{Invariant, Layer};
+use sim_core::kernel::invariant::{Invariant, LayerRef};
 use sim_core::kernel::prelude::*;
 
-use super::message::{Message, Replication, Term};
+use super::message::{LeaderAndIsr, Message, ReplicationMessage};
+use crate::partitioned_log::captured::CapturedEffects;
 use crate::partitioned_log::message::Message as Plain;
-use crate::partitioned_log::noted::Noted;
 
-/// So many messages wait for the first leader, no more: whoever gets no answer says everything again.
-const EARLY_MAX: usize = 1_000;
+/// Maximum number of messages buffered until the first leader is known. Further messages are dropped, and the inner
+/// protocol retransmits them.
+const MAX_BUFFERED: usize = 1_000;
 
-/// Whom a producer or a consumer takes for the broker.
+/// Node ID that the inner producer or consumer uses for the broker.
 const BROKER: NodeId = NodeId(0);
 
-/// A producer or a consumer, `P`, that takes node 0 for the broker.
+/// A wrapper around a producer or consumer `P` that addresses the broker as node 0. The wrapper routes its messages to
+/// the current leader.
 ///
-/// It marks `broker_message_refused` for what is not for it.
+/// Marks `broker_message_refused` for an unexpected message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Client<P> {
+pub struct LeaderRouter<P> {
     inner: P,
-    /// So many nodes, from node 0 on, may say who leads.
+    /// Number of controllers. Only nodes `0..controllers` may announce the leader.
     controllers: u32,
-    /// The last one that it has heard of.
-    term: Term,
-    /// What it had to say before it had heard of any.
-    early: Vec<Plain>,
+    /// Latest known leader and ISR.
+    leader_and_isr: LeaderAndIsr,
+    /// Messages that the inner protocol sent before the first leader was known.
+    buffered: Vec<Plain>,
 }
 
-impl<P> Client<P> {
-    /// It asks so many nodes who leads, from node 0 on.
+impl<P> LeaderRouter<P> {
+    /// Wraps `inner`. The wrapper queries nodes `0..controllers` for the leader.
     #[must_use]
     pub fn new(inner: P, controllers: u32) -> Self {
-        Client {
+        LeaderRouter {
             inner,
             controllers,
-            term: Term::default(),
-            early: Vec::new(),
+            leader_and_isr: LeaderAndIsr::default(),
+            buffered: Vec::new(),
         }
     }
 }
 
-impl<P, Q> Protocol for Client<P>
+impl<P, Q> Protocol for LeaderRouter<P>
 where
     P: Protocol<Needs = Link<Plain, Q>>,
     Q: AtLeast<FairLoss>,
@@ -58,20 +60,22 @@ where
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         if matches!(event, Event::Boot(_)) {
             for controller in (0..self.controllers).map(NodeId) {
-                fx.send(controller, Either::Right(Replication::WhoLeads));
+                fx.send(controller, Either::Right(ReplicationMessage::WhoLeads));
             }
         }
-        let leader = self.term.leader();
+        let leader = self.leader_and_isr.leader();
         let event: Option<Event<P>> = match event {
             Event::Indication(Arrival { from, msg }) => match msg {
-                Either::Right(Replication::Leads(term)) if from.0 < self.controllers => {
-                    return self.on_term(term, fx);
+                Either::Right(ReplicationMessage::Leads(leader_and_isr))
+                    if from.0 < self.controllers =>
+                {
+                    return self.on_leader_and_isr(leader_and_isr, fx);
                 }
                 Either::Left(msg) if Some(from) == leader => {
                     let from = BROKER;
                     Some(Event::Indication(Arrival { from, msg }))
                 }
-                // From somebody who leads no more.
+                // Ignore messages from any node other than the current leader.
                 Either::Left(_) => return,
                 Either::Right(_) => None,
             },
@@ -80,16 +84,18 @@ where
         let Some(event) = event else {
             return fx.mark("broker_message_refused");
         };
-        let mut noted = Noted::new(fx.env());
-        self.inner.on(event, &mut noted);
-        for effect in noted.effects {
+        let mut captured = CapturedEffects::new(fx.env());
+        self.inner.on(event, &mut captured);
+        for effect in captured.effects {
             match effect {
                 Effect::Request(Transmit { msg, .. }) => match leader {
                     Some(leader) => fx.send(leader, Either::Left(msg)),
-                    None if self.term.epoch == 0 && self.early.len() < EARLY_MAX => {
-                        self.early.push(msg);
+                    None if self.leader_and_isr.epoch == 0
+                        && self.buffered.len() < MAX_BUFFERED =>
+                    {
+                        self.buffered.push(msg);
                     }
-                    // Nobody leads now: it will say it again.
+                    // There is no leader. Drop the message and rely on retransmission.
                     None => (),
                 },
                 other => {
@@ -103,22 +109,22 @@ where
         P::invariants()
     }
 
-    fn show<'a>(&'a self, disk: &'a Self::Disk, to: &mut dyn FnMut(Layer<'a>)) {
-        self.inner.show(disk, to);
+    fn visit_layers<'a>(&'a self, disk: &'a Self::Disk, to: &mut dyn FnMut(LayerRef<'a>)) {
+        self.inner.visit_layers(disk, to);
     }
 }
 
-impl<P, Q> Client<P>
+impl<P, Q> LeaderRouter<P>
 where
     P: Protocol<Needs = Link<Plain, Q>>,
     Q: AtLeast<FairLoss>,
 {
-    fn on_term(&mut self, term: Term, fx: &mut impl Effects<Self>) {
-        if term.place() > self.term.place() {
-            self.term = term;
+    fn on_leader_and_isr(&mut self, leader_and_isr: LeaderAndIsr, fx: &mut impl Effects<Self>) {
+        if leader_and_isr.epoch_and_version() > self.leader_and_isr.epoch_and_version() {
+            self.leader_and_isr = leader_and_isr;
         }
-        if let Some(leader) = self.term.leader() {
-            for msg in mem::take(&mut self.early) {
+        if let Some(leader) = self.leader_and_isr.leader() {
+            for msg in mem::take(&mut self.buffered) {
                 fx.send(leader, Either::Left(msg));
             }
         }

@@ -1,6 +1,6 @@
-//! What is on the disks of brokers: all changes of the log and of the offsets of its group, one after the other.
+//! The journal of a broker: the durable sequence of all changes to the log and the committed offsets.
 //!
-//! They are never put together, so that a follower can be brought up to date from any place.
+//! The journal is never compacted, so a follower can catch up from any index.
 
 use core::fmt;
 
@@ -9,111 +9,115 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use super::message::Term;
-use crate::partitioned_log::store::{Change, Store};
+use super::message::LeaderAndIsr;
+use crate::partitioned_log::store::{LogChange, LogStore};
 
-/// A change, and the epoch of the leader that made it.
+/// A change, tagged with the leader epoch in which it was made.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Numbered {
-    /// Of its leader.
+pub struct JournalEntry {
+    /// Leader epoch.
     pub epoch: u32,
-    /// What changes.
-    pub change: Change,
+    /// Change to the log or the committed offsets.
+    pub change: LogChange,
 }
 
-/// The disk of a broker. The controller has one, too, without changes.
+/// The durable state of a broker. The controller uses the same type but stores no changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Journal {
-    /// The last one that it has heard of.
-    pub term: Term,
-    changes: Vec<Numbered>,
+    /// The latest known leader and ISR.
+    pub leader_and_isr: LeaderAndIsr,
+    changes: Vec<JournalEntry>,
 }
 
-/// What is written to it.
+/// A write to the journal.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Entry {
-    /// A new term.
-    Term(Term),
-    /// Changes, behind all others.
-    Appended(Vec<Numbered>),
-    /// The leader does not have what is from this place on.
+pub enum JournalWrite {
+    /// A new leader or ISR.
+    Term(LeaderAndIsr),
+    /// Changes appended at the end.
+    Appended(Vec<JournalEntry>),
+    /// Truncation to this length, which removes changes that the leader does not have.
     Truncated(u64),
 }
 
-impl fmt::Display for Entry {
+impl fmt::Display for JournalWrite {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Entry::Term(term) => write!(f, "{term}"),
-            Entry::Appended(changes) => {
-                for (place, Numbered { change, .. }) in changes.iter().enumerate() {
-                    let comma = if place == 0 { "" } else { ", " };
+            JournalWrite::Term(term) => write!(f, "{term}"),
+            JournalWrite::Appended(changes) => {
+                for (index, JournalEntry { change, .. }) in changes.iter().enumerate() {
+                    let comma = if index == 0 { "" } else { ", " };
                     write!(f, "{comma}{change}")?;
                 }
                 Ok(())
             }
-            Entry::Truncated(upto) => write!(f, "truncated to {upto}"),
+            JournalWrite::Truncated(end) => write!(f, "truncated to {end}"),
         }
     }
 }
 
 impl Disk for Journal {
-    type Write = Entry;
+    type Write = JournalWrite;
 
-    fn apply(&mut self, entry: Entry) {
+    fn apply(&mut self, entry: JournalWrite) {
         match entry {
-            Entry::Term(term) => self.term = term,
-            Entry::Appended(changes) => self.changes.extend(changes),
-            Entry::Truncated(upto) => self.changes.truncate(place(upto)),
+            JournalWrite::Term(term) => self.leader_and_isr = term,
+            JournalWrite::Appended(changes) => self.changes.extend(changes),
+            JournalWrite::Truncated(end) => self.changes.truncate(to_index(end)),
         }
     }
 }
 
 impl Journal {
-    /// How many changes there are.
+    /// Returns the number of changes.
     #[must_use]
     pub fn len(&self) -> u64 {
         self.changes.len() as u64
     }
 
-    /// Is there none?
+    /// Returns `true` if the journal contains no changes.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.changes.is_empty()
     }
 
-    /// At most so many changes from a place on.
+    /// Returns up to `limit` changes, starting at index `from`.
     #[must_use]
-    pub fn next(&self, from: u64, most: usize) -> &[Numbered] {
-        let rest = self.changes.get(place(from)..).unwrap_or_default();
-        &rest[..rest.len().min(most)]
+    pub fn read(&self, from: u64, limit: usize) -> &[JournalEntry] {
+        let rest = self.changes.get(to_index(from)..).unwrap_or_default();
+        &rest[..rest.len().min(limit)]
     }
 
-    /// The epoch of the last change before a place; 0 if there is none.
+    /// Returns the epoch of the last change before index `end`, or 0 if there is none.
     #[must_use]
-    pub fn epoch_before(&self, upto: u64) -> u32 {
-        let last = place(upto).checked_sub(1);
-        last.and_then(|last| self.changes.get(last))
-            .map_or(0, |last| last.epoch)
+    pub fn epoch_before(&self, end: u64) -> u32 {
+        let last_epoch = to_index(end).checked_sub(1);
+        last_epoch
+            .and_then(|last_epoch| self.changes.get(last_epoch))
+            .map_or(0, |last_epoch| last_epoch.epoch)
     }
 
-    /// Where two journals may part at the latest, if the other one's last change before `upto` is of the epoch `last` and is not here.
+    /// Returns an upper bound on the length of the prefix that this journal shares with a diverged follower. The
+    /// follower's journal has length `end`, and its last change, from `last_epoch`, is not in this journal.
     #[must_use]
-    pub fn parting(&self, upto: u64, last: u32) -> u64 {
-        let known = self.changes.partition_point(|known| known.epoch <= last) as u64;
-        known.min(upto.saturating_sub(1))
+    pub fn divergence_point(&self, end: u64, last_epoch: u32) -> u64 {
+        let known = self
+            .changes
+            .partition_point(|known| known.epoch <= last_epoch) as u64;
+        known.min(end.saturating_sub(1))
     }
 
-    /// The log that comes of all changes.
+    /// Builds the log by applying all changes.
     #[must_use]
-    pub fn store(&self) -> Store {
-        let mut store = Store::default();
-        for Numbered { change, .. } in &self.changes {
+    pub fn build_store(&self) -> LogStore {
+        let mut store = LogStore::default();
+        for JournalEntry { change, .. } in &self.changes {
             store.apply(change.clone());
         }
         store
     }
 }
 
-fn place(number: u64) -> usize {
+fn to_index(number: u64) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }

@@ -1,4 +1,4 @@
-//! The messages between brokers, their controller, and all others.
+//! Messages between brokers, the controller and clients.
 
 use core::fmt;
 
@@ -8,40 +8,41 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 
-use super::journal::Numbered;
+use super::journal::JournalEntry;
 use crate::partitioned_log::message::Message as Plain;
 
-/// What travels: what producers and consumers say to the leader and hear from it, and what concerns its replicas.
-pub type Message = Either<Plain, Replication>;
+/// Any message in a replicated cluster: client traffic to or from the leader, or a replication message.
+pub type Message = Either<Plain, ReplicationMessage>;
 
-/// Who leads, and who has all that is confirmed. The controller decides it.
+/// The current leader and in-sync replicas (ISR), as decided by the controller. The ISR are the brokers that have every
+/// committed change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Term {
-    /// Each election begins a greater one.
+pub struct LeaderAndIsr {
+    /// Leader epoch, which increases with every election.
     pub epoch: u32,
-    /// How often the brokers in sync have changed since.
+    /// Number of ISR changes in this epoch.
     pub version: u32,
-    /// Who leads, if anybody can, and in which of its lives: whoever comes back from a crash leads no more.
+    /// The leader, if any, and its incarnation. A leader that restarts loses its leadership.
     pub leader: Option<(NodeId, u32)>,
-    /// In ascending order.
+    /// In-sync replicas, in ascending order.
     pub in_sync: Vec<NodeId>,
 }
 
-impl Term {
-    /// Which of two terms is the later one.
+impl LeaderAndIsr {
+    /// Returns the epoch and version. A newer state has a greater pair.
     #[must_use]
-    pub const fn place(&self) -> (u32, u32) {
+    pub const fn epoch_and_version(&self) -> (u32, u32) {
         (self.epoch, self.version)
     }
 
-    /// Who leads.
+    /// Returns the leader, if any.
     #[must_use]
     pub fn leader(&self) -> Option<NodeId> {
         self.leader.map(|(node, _)| node)
     }
 }
 
-impl fmt::Display for Term {
+impl fmt::Display for LeaderAndIsr {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "e{}.{}", self.epoch, self.version)?;
         match self.leader {
@@ -56,76 +57,78 @@ impl fmt::Display for Term {
     }
 }
 
-/// What concerns replicas.
+/// A message for replication or leader discovery.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Replication {
-    /// To the controller: a broker is there.
+pub enum ReplicationMessage {
+    /// Broker to controller: a heartbeat.
     Alive {
-        /// Its life.
+        /// The broker's incarnation.
         incarnation: u32,
     },
-    /// To the controller: a producer or consumer is new.
+    /// Client to controller: requests the current leader. Sent when a producer or consumer starts.
     WhoLeads,
-    /// From the controller, to everybody.
-    Leads(Term),
-    /// The leader asks the controller to write down who is in sync.
+    /// Controller to brokers and clients: the current leader and ISR.
+    Leads(LeaderAndIsr),
+    /// Leader to controller: proposes a new ISR.
     InSync {
-        /// The term that this is to follow.
-        after: (u32, u32),
-        /// In ascending order.
+        /// Epoch and version that the proposal is based on.
+        expected_version: (u32, u32),
+        /// Proposed ISR, in ascending order.
         in_sync: Vec<NodeId>,
     },
-    /// A follower has all changes before a place, and asks for the next ones.
+    /// Follower to leader: requests the changes from an index on, and acknowledges all earlier ones.
     Fetch {
-        /// The present epoch.
+        /// Current leader epoch.
         epoch: u32,
-        /// This place.
+        /// Index of the first requested change.
         from: u64,
-        /// The epoch of the last change before it, 0 if there is none.
-        last: u32,
+        /// Epoch of the follower's last change, or 0 if it has none.
+        last_epoch: u32,
     },
-    /// The leader has more changes.
+    /// Leader to follower: the response to a fetch.
     Append {
-        /// The present epoch.
+        /// Current leader epoch.
         epoch: u32,
-        /// The place of the first one.
+        /// Index of the first change.
         from: u64,
-        /// One or more.
-        changes: Vec<Numbered>,
+        /// One or more changes.
+        changes: Vec<JournalEntry>,
     },
-    /// The leader does not have what a follower has from this place on.
+    /// Leader to follower: the follower's journal has diverged and must be truncated.
     Truncate {
-        /// The present epoch.
+        /// Current leader epoch.
         epoch: u32,
-        /// This place.
-        upto: u64,
-        /// The journal that this is about: its length, and the epoch of its last change.
-        of: (u64, u32),
+        /// Length to truncate to.
+        new_len: u64,
+        /// Length and last epoch of the follower's journal in the fetch that this message responds to.
+        fetched_at: (u64, u32),
     },
 }
 
-impl fmt::Display for Replication {
+impl fmt::Display for ReplicationMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Replication::Alive { .. } => f.write_str("Alive"),
-            Replication::WhoLeads => f.write_str("WhoLeads"),
-            Replication::Leads(term) => write!(f, "Leads{{{term}}}"),
-            Replication::InSync { in_sync, .. } => {
+            ReplicationMessage::Alive { .. } => f.write_str("Alive"),
+            ReplicationMessage::WhoLeads => f.write_str("WhoLeads"),
+            ReplicationMessage::Leads(leader_and_isr) => write!(f, "Leads{{{leader_and_isr}}}"),
+            ReplicationMessage::InSync { in_sync, .. } => {
                 f.write_str("InSync{")?;
-                for (place, NodeId(node)) in in_sync.iter().enumerate() {
-                    let space = if place == 0 { "" } else { " " };
+                for (index, NodeId(node)) in in_sync.iter().enumerate() {
+                    let space = if index == 0 { "" } else { " " };
                     write!(f, "{space}n{node}")?;
                 }
                 f.write_str("}")
             }
-            Replication::Fetch { epoch, from, .. } => write!(f, "Fetch{{e{epoch} from {from}}}"),
-            Replication::Append {
+            ReplicationMessage::Fetch { epoch, from, .. } => {
+                write!(f, "Fetch{{e{epoch} from {from}}}")
+            }
+            ReplicationMessage::Append {
                 epoch,
                 from,
                 changes,
             } => write!(f, "Append{{e{epoch} from {from}, {}}}", changes.len()),
-            Replication::Truncate { epoch, upto, .. } => {
-                write!(f, "Truncate{{e{epoch} to {upto}}}")
+            ReplicationMessage::Truncate { epoch, new_len, .. } => {
+                write!(f, "Truncate{{e{epoch} to {new_len}}}")
             }
         }
     }

@@ -1,35 +1,41 @@
-//! A partitioned log on several brokers: one leads, the others follow it, and some of these are in sync.
+//! A partitioned log with Kafka-style replication: a leader, followers and a set of in-sync replicas (ISR).
 //!
-//! Source: Kreps, Narkhede, Rao 2011; replication in Kafka since 0.8 (Wang et al. 2015, "Building a replicated logging system with Apache
-//! Kafka"), with the epochs of KIP-101. What the broker of [one log](super::Broker) writes to its disk goes to all who follow it, too, and
-//! what follows from a write is not seen before those in sync have it. Cost without failures: 2 messages a write and follower, besides those
-//! of the log itself. Model: crash-recovery.
-//! It assumes one controller, which decides who leads and who is in sync, as Kafka had it in ZooKeeper: while that is down nobody else can
-//! lead. All partitions have one leader.
-//! Where it fails: what the leader alone has is lost with it. So whoever confirms a record sooner, or lets somebody lead who was not in sync,
-//! can lose it; and whoever does neither may have to stand still. Brokers that [flush](ServerSettings::flush) only now and then lose what none
-//! of them has flushed if all crash at once.
+//! Source: Kreps, Narkhede and Rao 2011; Kafka's replication since version 0.8 (Wang et al. 2015, "Building a
+//! replicated logging system with Apache Kafka"), with the leader epochs of KIP-101. The leader runs the [single-node
+//! broker](super::Broker) and replicates its disk writes to the followers. The effects of a write become visible only
+//! after all in-sync replicas have it.
 //!
-//! | file | what |
+//! Cost without failures: 2 messages per write and follower, plus the messages of the log itself.
+//!
+//! Fault model: crash-recovery. A single controller, which plays the role of ZooKeeper in Kafka, elects the leader and
+//! records the ISR. No new leader can be elected while the controller is down. All partitions share one leader.
+//!
+//! Limitations:
+//! * Records that only the leader has are lost if it fails. Confirming records before they are replicated, or allowing
+//!   unclean leader election, can therefore lose confirmed records. Avoiding both can make the log unavailable.
+//! * If brokers [flush](ServerSettings::flush_interval) periodically and all crash simultaneously, records that no
+//!   broker has flushed are lost.
+//!
+//! | Module | Contents |
 //! | --- | --- |
-//! | `message`, `journal` | what travels, and what is on the disks |
-//! | `controller` | who leads, and who is in sync |
-//! | `server` | a broker or the controller, and who handles which event |
-//! | `replica` | a broker that follows |
-//! | `leading` | a broker that leads |
-//! | `client` | producers and consumers find the leader |
+//! | `message`, `journal` | Network messages and durable state |
+//! | `controller` | Leader election and ISR changes |
+//! | `server` | Event dispatch to a broker or the controller |
+//! | `replica` | Broker state and the follower role |
+//! | `leader` | The leader role |
+//! | `client` | Leader discovery for producers and consumers |
 
 mod client;
 mod controller;
 mod journal;
-mod leading;
+mod leader;
 mod message;
 mod replica;
 mod server;
 #[cfg(test)]
 mod tests;
 
-pub use client::Client;
-pub use journal::{Entry, Journal, Numbered};
-pub use message::{Message, Replication, Term};
-pub use server::{Acks, Server, ServerSettings, ServerTimer};
+pub use client::LeaderRouter;
+pub use journal::{Journal, JournalEntry, JournalWrite};
+pub use message::{LeaderAndIsr, Message, ReplicationMessage};
+pub use server::{Acks, IsrServer, ServerSettings, ServerTimer};

@@ -1,4 +1,4 @@
-//! A broker: it has all changes of the log, or catches up with who has them.
+//! A broker replica, which either leads or fetches changes from the leader.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -6,35 +6,36 @@ use core::mem::take;
 
 use sim_core::kernel::prelude::*;
 
-use super::journal::{Entry, Journal};
-use super::leading::Leading;
-use super::message::{Message, Replication, Term};
-use super::server::{Server, ServerSettings, ServerTimer};
-use crate::partitioned_log::BrokerTimer;
+use super::journal::{Journal, JournalWrite};
+use super::leader::LeaderState;
+use super::message::{LeaderAndIsr, Message, ReplicationMessage};
+use super::server::{IsrServer, ServerSettings, ServerTimer};
+use crate::partitioned_log::SessionTimer;
 
-/// What it knows.
+/// The state of a broker replica.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Replica<Q: AtLeast<FairLoss>> {
     settings: ServerSettings,
     incarnation: u32,
-    /// What its disk holds, or will after the next flush.
+    /// In-memory copy of the journal, including unflushed changes.
     journal: Journal,
-    /// If it flushes only now and then: so many changes are on the disk.
+    /// Number of changes on disk. Used only with periodic flushing.
     flushed: u64,
-    leading: Option<Box<Leading<Q>>>,
-    /// What others have asked for who knew sooner that it leads: the epoch, the place, and the epoch of the change before it.
-    early: BTreeMap<NodeId, (u32, u64, u32)>,
+    leader_state: Option<Box<LeaderState<Q>>>,
+    /// Fetches for an epoch that this replica has not learned of yet, by follower: the leader epoch, the fetch index
+    /// and the epoch of the follower's last change.
+    early_fetches: BTreeMap<NodeId, (u32, u64, u32)>,
 }
 
 impl<Q: AtLeast<FairLoss>> Replica<Q> {
-    /// It waits for the controller to say who leads.
+    /// Starts the replica as a follower. It becomes the leader only when the controller elects this incarnation.
     pub(super) fn boot(
         settings: ServerSettings,
         journal: Journal,
         incarnation: u32,
-        fx: &mut impl Effects<Server<Q>>,
+        fx: &mut impl Effects<IsrServer<Q>>,
     ) -> Self {
-        if let Some(flush) = settings.flush {
+        if let Some(flush) = settings.flush_interval {
             fx.arm(ServerTimer::Flush, flush);
         }
         Replica {
@@ -42,8 +43,8 @@ impl<Q: AtLeast<FairLoss>> Replica<Q> {
             incarnation,
             flushed: journal.len(),
             journal,
-            leading: None,
-            early: BTreeMap::new(),
+            leader_state: None,
+            early_fetches: BTreeMap::new(),
         }
     }
 
@@ -51,53 +52,75 @@ impl<Q: AtLeast<FairLoss>> Replica<Q> {
         &mut self,
         from: NodeId,
         msg: Message,
-        fx: &mut impl Effects<Server<Q>>,
+        fx: &mut impl Effects<IsrServer<Q>>,
     ) {
-        let is_leader = self.journal.term.leader() == Some(from);
-        let is_now = |epoch| epoch == self.journal.term.epoch;
-        match (msg, &mut self.leading) {
-            (Either::Left(msg), Some(leading)) => {
-                leading.on_message(Arrival { from, msg }, &mut self.journal, &self.settings, fx);
+        let is_leader = self.journal.leader_and_isr.leader() == Some(from);
+        let is_current_epoch = |epoch| epoch == self.journal.leader_and_isr.epoch;
+        match (msg, &mut self.leader_state) {
+            (Either::Left(msg), Some(leader_state)) => {
+                leader_state.on_message(
+                    Arrival { from, msg },
+                    &mut self.journal,
+                    &self.settings,
+                    fx,
+                );
             }
-            // The controller tells who leads now.
+            // Followers ignore client messages. Clients learn the current leader from the controller.
             (Either::Left(_), None) => (),
-            (Either::Right(Replication::Leads(term)), _) if from == self.settings.controller => {
-                self.on_term(term, fx);
+            (Either::Right(ReplicationMessage::Leads(leader_and_isr)), _)
+                if from == self.settings.controller =>
+            {
+                self.on_leader_and_isr(leader_and_isr, fx);
             }
             (
-                Either::Right(Replication::Fetch {
+                Either::Right(ReplicationMessage::Fetch {
                     epoch,
-                    from: upto,
-                    last,
+                    from: new_len,
+                    last_epoch,
                 }),
-                leading,
+                leader_state,
             ) => {
-                if epoch > self.journal.term.epoch {
-                    self.early.insert(from, (epoch, upto, last));
-                } else if let (Some(leading), true) = (leading, is_now(epoch)) {
-                    leading.on_fetch(from, upto, last, &mut self.journal, &self.settings, fx);
+                if epoch > self.journal.leader_and_isr.epoch {
+                    self.early_fetches
+                        .insert(from, (epoch, new_len, last_epoch));
+                } else if let (Some(leader_state), true) = (leader_state, is_current_epoch(epoch)) {
+                    leader_state.on_fetch(
+                        from,
+                        new_len,
+                        last_epoch,
+                        &mut self.journal,
+                        &self.settings,
+                        fx,
+                    );
                 }
             }
             (
-                Either::Right(Replication::Append {
+                Either::Right(ReplicationMessage::Append {
                     epoch,
                     from,
                     changes,
                 }),
                 None,
             ) => {
-                if is_leader && is_now(epoch) && from == self.journal.len() {
-                    self.write(Entry::Appended(changes), fx);
+                if is_leader && is_current_epoch(epoch) && from == self.journal.len() {
+                    self.write(JournalWrite::Appended(changes), fx);
                     self.fetch(fx);
                 }
             }
-            (Either::Right(Replication::Truncate { epoch, upto, of }), None) => {
-                // A late copy would cut off changes that this follower has fetched and confirmed since.
+            (
+                Either::Right(ReplicationMessage::Truncate {
+                    epoch,
+                    new_len,
+                    fetched_at,
+                }),
+                None,
+            ) => {
+                // A stale `Truncate` would remove changes that this follower has since fetched and acknowledged.
                 let len = self.journal.len();
-                let is_current = of == (len, self.journal.epoch_before(len));
-                if is_leader && is_now(epoch) && is_current && upto < len {
+                let is_current = fetched_at == (len, self.journal.epoch_before(len));
+                if is_leader && is_current_epoch(epoch) && is_current && new_len < len {
                     fx.mark("truncated");
-                    self.write(Entry::Truncated(upto), fx);
+                    self.write(JournalWrite::Truncated(new_len), fx);
                     self.fetch(fx);
                 }
             }
@@ -105,95 +128,104 @@ impl<Q: AtLeast<FairLoss>> Replica<Q> {
         }
     }
 
-    pub(super) fn on_heartbeat(&mut self, fx: &mut impl Effects<Server<Q>>) {
+    pub(super) fn on_heartbeat(&mut self, fx: &mut impl Effects<IsrServer<Q>>) {
         let incarnation = self.incarnation;
         fx.send(
             self.settings.controller,
-            Either::Right(Replication::Alive { incarnation }),
+            Either::Right(ReplicationMessage::Alive { incarnation }),
         );
-        match &mut self.leading {
-            Some(leading) => leading.on_heartbeat(&self.journal, &self.settings, fx),
+        match &mut self.leader_state {
+            Some(leader_state) => leader_state.on_heartbeat(&self.journal, &self.settings, fx),
             None => self.fetch(fx),
         }
     }
 
-    /// Writes down what is in memory alone.
-    pub(super) fn on_flush(&mut self, fx: &mut impl Effects<Server<Q>>) {
-        let changes = self.journal.next(self.flushed, usize::MAX);
+    /// Persists the unflushed changes and restarts the flush timer.
+    pub(super) fn on_flush(&mut self, fx: &mut impl Effects<IsrServer<Q>>) {
+        let changes = self.journal.read(self.flushed, usize::MAX);
         if !changes.is_empty() {
-            fx.persist(Entry::Appended(changes.to_vec()));
+            fx.persist(JournalWrite::Appended(changes.to_vec()));
             self.flushed = self.journal.len();
         }
-        if let Some(flush) = self.settings.flush {
+        if let Some(flush) = self.settings.flush_interval {
             fx.arm(ServerTimer::Flush, flush);
         }
     }
 
-    /// A consumer was silent for too long.
-    pub(super) fn on_session(&mut self, member: BrokerTimer, fx: &mut impl Effects<Server<Q>>) {
-        if let Some(leading) = &mut self.leading {
+    /// Passes a consumer's session timeout to the broker, if this replica is the leader.
+    pub(super) fn on_session_timeout(
+        &mut self,
+        member: SessionTimer,
+        fx: &mut impl Effects<IsrServer<Q>>,
+    ) {
+        if let Some(leader_state) = &mut self.leader_state {
             let event = Event::Timer(member);
-            leading.drive(event, &mut self.journal, &self.settings, fx);
+            leader_state.run_broker(event, &mut self.journal, &self.settings, fx);
         }
     }
 
-    fn on_term(&mut self, term: Term, fx: &mut impl Effects<Server<Q>>) {
-        let known = self.journal.term.place();
-        if term.place() <= known {
+    fn on_leader_and_isr(
+        &mut self,
+        leader_and_isr: LeaderAndIsr,
+        fx: &mut impl Effects<IsrServer<Q>>,
+    ) {
+        let known = self.journal.leader_and_isr.epoch_and_version();
+        if leader_and_isr.epoch_and_version() <= known {
             return;
         }
-        let is_elected = term.leader == Some((fx.me(), self.incarnation));
-        let is_new = term.epoch > known.0;
-        self.write(Entry::Term(term), fx);
-        if !is_new {
-            if let Some(leading) = &mut self.leading {
-                leading.on_in_sync(&self.journal, &self.settings, fx);
+        let is_elected = leader_and_isr.leader == Some((fx.me(), self.incarnation));
+        let is_new_epoch = leader_and_isr.epoch > known.0;
+        self.write(JournalWrite::Term(leader_and_isr), fx);
+        if !is_new_epoch {
+            if let Some(leader_state) = &mut self.leader_state {
+                leader_state.on_isr_updated(&self.journal, &self.settings, fx);
             }
             return;
         }
-        if let Some(leading) = self.leading.take() {
-            leading.resign(fx);
+        if let Some(leader_state) = self.leader_state.take() {
+            leader_state.resign(fx);
         }
         if is_elected {
             fx.mark("elected");
-            let mut leading = Leading::begin(&mut self.journal, &self.settings, fx);
-            for (from, (epoch, upto, last)) in take(&mut self.early) {
-                if epoch == self.journal.term.epoch {
-                    leading.on_fetch(from, upto, last, &mut self.journal, &self.settings, fx);
+            let mut leader_state =
+                LeaderState::become_leader(&mut self.journal, &self.settings, fx);
+            for (from, (epoch, upto, last)) in take(&mut self.early_fetches) {
+                if epoch == self.journal.leader_and_isr.epoch {
+                    leader_state.on_fetch(from, upto, last, &mut self.journal, &self.settings, fx);
                 }
             }
-            self.leading = Some(Box::new(leading));
+            self.leader_state = Some(Box::new(leader_state));
         } else {
             self.fetch(fx);
         }
     }
 
-    /// Tells the leader what it has, and asks for more.
-    fn fetch(&self, fx: &mut impl Effects<Server<Q>>) {
-        let leader = self.journal.term.leader();
-        // It led itself in an earlier life.
+    /// Requests the changes after the end of the local journal. The fetch also acknowledges all earlier changes.
+    fn fetch(&self, fx: &mut impl Effects<IsrServer<Q>>) {
+        let leader = self.journal.leader_and_isr.leader();
+        // The recorded leader may be an earlier incarnation of this node.
         if let Some(leader) = leader.filter(|leader| *leader != fx.me()) {
             let from = self.journal.len();
-            let msg = Replication::Fetch {
-                epoch: self.journal.term.epoch,
+            let msg = ReplicationMessage::Fetch {
+                epoch: self.journal.leader_and_isr.epoch,
                 from,
-                last: self.journal.epoch_before(from),
+                last_epoch: self.journal.epoch_before(from),
             };
             fx.send(leader, Either::Right(msg));
         }
     }
 
-    fn write(&mut self, entry: Entry, fx: &mut impl Effects<Server<Q>>) {
-        let can_wait = self.settings.flush.is_some()
+    fn write(&mut self, entry: JournalWrite, fx: &mut impl Effects<IsrServer<Q>>) {
+        let can_wait = self.settings.flush_interval.is_some()
             && match &entry {
-                Entry::Term(_) => false,
-                Entry::Appended(_) => true,
-                Entry::Truncated(upto) => *upto >= self.flushed,
+                JournalWrite::Term(_) => false,
+                JournalWrite::Appended(_) => true,
+                JournalWrite::Truncated(upto) => *upto >= self.flushed,
             };
         if !can_wait {
             fx.persist(entry.clone());
         }
-        if let Entry::Truncated(upto) = entry {
+        if let JournalWrite::Truncated(upto) = entry {
             self.flushed = self.flushed.min(upto);
         }
         self.journal.apply(entry);

@@ -1,4 +1,4 @@
-//! A process that serves: the controller, or a broker.
+//! A server process, which is either the controller or a broker.
 
 use core::fmt;
 
@@ -7,56 +7,60 @@ use sim_core::kernel::prelude::*;
 
 use super::controller::Controller;
 use super::journal::Journal;
-use super::message::{Message, Replication};
+use super::message::{Message, ReplicationMessage};
 use super::replica::Replica;
-use crate::messaging::{Messaging, Telling};
-use crate::partitioned_log::{BrokerSettings, BrokerTimer};
+use crate::messaging::{IndicationOnly, Messaging};
+use crate::partitioned_log::{BrokerSettings, SessionTimer};
 
-/// Who has to have a record before its producer hears that it is accepted.
+/// The brokers that must have a record before it counts as accepted (Kafka's `acks`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Acks {
-    /// Nobody: the producer takes it for accepted as soon as it has sent it.
+    /// No broker (`acks=0`). The producer treats a record as accepted as soon as it has sent it.
     None,
-    /// The leader.
+    /// The leader (`acks=1`).
     Leader,
-    /// All that are in sync.
+    /// All in-sync replicas (`acks=all`).
     All,
 }
 
-/// The settings, the same at all that serve.
+/// The settings shared by the controller and all brokers.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ServerSettings {
-    /// Who decides who leads.
+    /// Controller node.
     pub controller: NodeId,
-    /// How many brokers there are, from node 1 on.
+    /// Number of brokers. Their node IDs start at 1.
     pub brokers: u32,
-    /// Who has to have a record.
+    /// Acknowledgments required for a record.
     pub acks: Acks,
-    /// Who has to have an offset before the group goes on behind it: [`Acks::All`], or else the leader alone.
+    /// Acknowledgments required for an offset commit. Any value other than [`Acks::All`] requires only the leader.
     pub offset_acks: Acks,
-    /// With [`Acks::All`], the leader takes no records while fewer brokers are in sync, itself included.
-    pub min_in_sync: u32,
-    /// May a broker lead that was not in sync, if no other is there?
-    pub unclean: bool,
-    /// Who has not caught up with the leader for so long, on its monotonic clock, is in sync no longer.
-    pub lag_max: Span,
-    /// How long a broker keeps changes in memory before it writes them to its disk, in one write. It does not wait for that before it
-    /// answers, or follows on. `None`: it writes each change at once, and waits.
-    pub flush: Option<Span>,
-    /// Those of the log itself. The controller takes a broker for dead after a session, too.
+    /// Minimum ISR size, including the leader (`min.insync.replicas`). With [`Acks::All`], the leader accepts no
+    /// records while the ISR is smaller.
+    pub min_insync_replicas: u32,
+    /// Whether a broker outside the ISR may become leader if no in-sync replica is alive
+    /// (`unclean.leader.election.enable`).
+    pub unclean_leader_election: bool,
+    /// Time after which a follower that has not caught up is removed from the ISR, on the leader's monotonic clock
+    /// (`replica.lag.time.max.ms`).
+    pub max_replica_lag: SimDuration,
+    /// Interval at which a broker writes its buffered changes to disk, in one write. The broker confirms and replicates
+    /// changes without waiting for the flush. If `None`, it writes each change synchronously.
+    pub flush_interval: Option<SimDuration>,
+    /// Settings of the log itself. The controller applies the same session timeout to brokers.
     pub broker: BrokerSettings,
 }
 
-/// The timers.
+/// A timer of the controller or a broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum ServerTimer {
-    /// It is time to say that it is there, or who leads, and to ask again for what was not answered.
+    /// The heartbeat interval elapsed. A broker sends a heartbeat and retries unanswered requests. The controller
+    /// broadcasts the leader and ISR.
     Heartbeat,
-    /// The controller has heard nothing of this broker for too long.
+    /// Controller: this broker's session timed out.
     Broker(NodeId),
-    /// The leader has heard nothing of a consumer for too long.
-    Member(BrokerTimer),
-    /// It is time to write down what is in memory alone.
+    /// Leader: a consumer's session timed out.
+    Member(SessionTimer),
+    /// The flush interval elapsed, so buffered changes are written to disk.
     Flush,
 }
 
@@ -71,13 +75,19 @@ impl fmt::Display for ServerTimer {
     }
 }
 
-/// The controller or a broker, over links `Q`.
+/// The controller or a broker, over links with the guarantee `Q`.
 ///
-/// A broker marks `elected` when it begins to lead, `truncated` when it drops what the leader does not have, and `too_few_in_sync` for
-/// records that it does not take; the controller marks `unclean_election`. The leader tells how many are `in_sync`, and else what
-/// [the broker of one log](super::super::Broker) does. Both mark `broker_message_refused` for what is not for them.
+/// Marks:
+/// * `elected`: a broker became leader.
+/// * `truncated`: a follower removed changes that the leader does not have.
+/// * `too_few_in_sync`: the leader ignored records because the ISR is too small.
+/// * `unclean_election`: the controller elected a broker outside the ISR.
+/// * `broker_message_refused`: the process received an unexpected message.
+///
+/// The leader reports the ISR size as the `in_sync` gauge. It also emits the marks and gauges of the [single-node
+/// broker](super::super::Broker).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Server<Q: AtLeast<FairLoss>> {
+pub struct IsrServer<Q: AtLeast<FairLoss>> {
     settings: ServerSettings,
     /// What it is; nothing before it has booted.
     role: Option<Role<Q>>,
@@ -89,17 +99,17 @@ enum Role<Q: AtLeast<FairLoss>> {
     Broker(Replica<Q>),
 }
 
-impl<Q: AtLeast<FairLoss>> Server<Q> {
-    /// One that has not booted.
+impl<Q: AtLeast<FairLoss>> IsrServer<Q> {
+    /// Creates a server. Its role is determined when it boots.
     #[must_use]
     pub const fn new(settings: ServerSettings) -> Self {
         let role = None;
-        Server { settings, role }
+        IsrServer { settings, role }
     }
 }
 
-impl<Q: AtLeast<FairLoss>> Protocol for Server<Q> {
-    type Offers = Telling<Messaging>;
+impl<Q: AtLeast<FairLoss>> Protocol for IsrServer<Q> {
+    type Offers = IndicationOnly<Messaging>;
     type Needs = Link<Message, Q>;
     type Timer = ServerTimer;
     type Disk = Journal;
@@ -109,7 +119,7 @@ impl<Q: AtLeast<FairLoss>> Protocol for Server<Q> {
             Event::Boot(Boot { disk, incarnation }) => {
                 let settings = self.settings.clone();
                 self.role = Some(if fx.me() == settings.controller {
-                    Role::Controller(Controller::boot(settings, disk.term, fx))
+                    Role::Controller(Controller::boot(settings, disk.leader_and_isr, fx))
                 } else {
                     Role::Broker(Replica::boot(settings, disk, incarnation, fx))
                 });
@@ -118,7 +128,7 @@ impl<Q: AtLeast<FairLoss>> Protocol for Server<Q> {
             Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg }) => match &mut self.role {
                 Some(Role::Controller(controller)) => {
-                    Self::on_word(controller, from, msg, self.settings.brokers, fx);
+                    Self::on_controller_message(controller, from, msg, self.settings.brokers, fx);
                 }
                 Some(Role::Broker(broker)) => broker.on_message(from, msg, fx),
                 None => (),
@@ -127,10 +137,10 @@ impl<Q: AtLeast<FairLoss>> Protocol for Server<Q> {
                 (ServerTimer::Heartbeat, _) => self.on_heartbeat(fx),
                 (ServerTimer::Flush, Some(Role::Broker(broker))) => broker.on_flush(fx),
                 (ServerTimer::Broker(broker), Some(Role::Controller(controller))) => {
-                    controller.on_silence(broker, fx);
+                    controller.on_session_timeout(broker, fx);
                 }
                 (ServerTimer::Member(member), Some(Role::Broker(broker))) => {
-                    broker.on_session(member, fx);
+                    broker.on_session_timeout(member, fx);
                 }
                 _ => (),
             },
@@ -138,22 +148,22 @@ impl<Q: AtLeast<FairLoss>> Protocol for Server<Q> {
     }
 }
 
-impl<Q: AtLeast<FairLoss>> Server<Q> {
+impl<Q: AtLeast<FairLoss>> IsrServer<Q> {
     fn on_heartbeat(&mut self, fx: &mut impl Effects<Self>) {
         match &mut self.role {
-            Some(Role::Controller(controller)) => controller.tell(Group::Others, fx),
+            Some(Role::Controller(controller)) => controller.send_leader_and_isr(Group::Others, fx),
             Some(Role::Broker(broker)) => broker.on_heartbeat(fx),
             None => (),
         }
-        let session = self.settings.broker.session.as_nanos();
+        let session = self.settings.broker.session_timeout.as_nanos();
         fx.arm(
             ServerTimer::Heartbeat,
-            Span::from_nanos((session / 3).max(1)),
+            SimDuration::from_nanos((session / 3).max(1)),
         );
     }
 
     /// What the controller hears.
-    fn on_word(
+    fn on_controller_message(
         controller: &mut Controller,
         from: NodeId,
         msg: Message,
@@ -161,12 +171,15 @@ impl<Q: AtLeast<FairLoss>> Server<Q> {
         fx: &mut impl Effects<Self>,
     ) {
         match msg {
-            Either::Right(Replication::WhoLeads) => controller.tell(from, fx),
-            Either::Right(Replication::Alive { incarnation }) if from.0 <= brokers => {
-                controller.on_alive(from, incarnation, fx);
+            Either::Right(ReplicationMessage::WhoLeads) => controller.send_leader_and_isr(from, fx),
+            Either::Right(ReplicationMessage::Alive { incarnation }) if from.0 <= brokers => {
+                controller.on_heartbeat(from, incarnation, fx);
             }
-            Either::Right(Replication::InSync { after, in_sync }) => {
-                controller.on_in_sync(from, after, in_sync, fx);
+            Either::Right(ReplicationMessage::InSync {
+                expected_version,
+                in_sync,
+            }) => {
+                controller.on_alter_isr(from, expected_version, in_sync, fx);
             }
             _ => fx.mark("broker_message_refused"),
         }

@@ -1,20 +1,22 @@
-//! Leader, follower and controller by themselves: one event in, effects compared as data.
+//! Unit tests for the leader, the follower and the controller.
 
 use alloc::vec;
 use alloc::vec::Vec;
 
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::rig::Rig;
+use sim_core::kernel::test_harness::TestHarness;
 use sim_core::kernel::text::Text;
 
 use super::*;
-use crate::messaging::{Answer, Body, Durability, Handover, MessageId, Position, Publish};
+use crate::messaging::{
+    ConfirmStatus, Durability, MessageBody, MessageId, PartitionOffset, ProducerMessage, Publish,
+};
 use crate::partitioned_log::{
-    BrokerSettings, Change, Commit, Generation, Groups, Reading, Rebalance, Record, Reset,
-    Retention, Room, Spread,
+    BrokerSettings, CommitMode, ConsumerGroups, Generation, GroupMessage, LogChange, LogLimits,
+    LogRecord, OffsetReset, Partitioner, RebalanceProtocol, Retention,
 };
 
-type S = Server<FairLoss>;
+type S = IsrServer<FairLoss>;
 
 const CONTROLLER: NodeId = NodeId(0);
 const LEADER: NodeId = NodeId(1);
@@ -22,45 +24,45 @@ const FOLLOWER: NodeId = NodeId(2);
 const CONSUMER: NodeId = NodeId(3);
 const PRODUCER: NodeId = NodeId(4);
 
-fn server(me: NodeId, acks: Acks, min_in_sync: u32, unclean: bool) -> Rig<S> {
-    let mut rig = Rig::new(Server::new(settings(acks, min_in_sync, unclean)));
-    rig.as_node(me, 5).boot().effects();
-    rig
+fn server(me: NodeId, acks: Acks, min_in_sync: u32, unclean: bool) -> TestHarness<S> {
+    let mut harness = TestHarness::new(IsrServer::new(settings(acks, min_in_sync, unclean)));
+    harness.as_node(me, 5).boot().effects();
+    harness
 }
 
-fn settings(acks: Acks, min_in_sync: u32, unclean: bool) -> ServerSettings {
+fn settings(acks: Acks, min_insync_replicas: u32, unclean_leader_election: bool) -> ServerSettings {
     ServerSettings {
         controller: CONTROLLER,
         brokers: 2,
         acks,
         offset_acks: Acks::All,
-        min_in_sync,
-        unclean,
-        lag_max: Span::from_secs(1),
-        flush: None,
+        min_insync_replicas,
+        unclean_leader_election,
+        max_replica_lag: SimDuration::from_secs(1),
+        flush_interval: None,
         broker: BrokerSettings {
             partitions: 1,
-            spread: Spread::ByKey,
+            partitioner: Partitioner::ByKey,
             idempotent: true,
             durability: Durability::OnDisk,
-            groups: Groups {
+            groups: ConsumerGroups {
                 count: 1,
-                first: CONSUMER,
+                first_consumer: CONSUMER,
             },
-            reset: Reset::Earliest,
-            commit: Commit::AfterProcessing,
-            counts: false,
-            batch: 10,
-            session: Span::from_secs(3),
-            rebalance: Rebalance::Eager,
+            offset_reset: OffsetReset::Earliest,
+            commit_mode: CommitMode::AfterProcessing,
+            count_by_key: false,
+            max_poll_records: 10,
+            session_timeout: SimDuration::from_secs(3),
+            rebalance: RebalanceProtocol::Eager,
             retention: Retention::default(),
-            room: Room::default(),
+            limits: LogLimits::default(),
         },
     }
 }
 
-fn term(epoch: u32, version: u32, leader: NodeId, in_sync: &[NodeId]) -> Term {
-    Term {
+fn leader_and_isr(epoch: u32, version: u32, leader: NodeId, in_sync: &[NodeId]) -> LeaderAndIsr {
+    LeaderAndIsr {
         epoch,
         version,
         leader: Some((leader, 0)),
@@ -68,8 +70,8 @@ fn term(epoch: u32, version: u32, leader: NodeId, in_sync: &[NodeId]) -> Term {
     }
 }
 
-/// What it sends when it hears this, without what it writes and marks.
-fn hears(rig: &mut Rig<S>, from: NodeId, msg: Message) -> Vec<(NodeId, Message)> {
+/// Delivers `msg` to the server and returns the unicast messages that it sends, with their receivers.
+fn receive(harness: &mut TestHarness<S>, from: NodeId, msg: Message) -> Vec<(NodeId, Message)> {
     let sent = |effect| match effect {
         Effect::Request(Transmit {
             to: Group::One(to),
@@ -77,238 +79,282 @@ fn hears(rig: &mut Rig<S>, from: NodeId, msg: Message) -> Vec<(NodeId, Message)>
         }) => Some((to, msg)),
         _ => None,
     };
-    let effects = rig.indication(Arrival { from, msg }).effects();
+    let effects = harness.indication(Arrival { from, msg }).effects();
     effects.into_iter().filter_map(sent).collect()
 }
 
-fn replication(rig: &mut Rig<S>, from: NodeId, msg: Replication) -> Vec<(NodeId, Message)> {
-    hears(rig, from, Either::Right(msg))
+fn receive_replication(
+    harness: &mut TestHarness<S>,
+    from: NodeId,
+    msg: ReplicationMessage,
+) -> Vec<(NodeId, Message)> {
+    receive(harness, from, Either::Right(msg))
 }
 
-const ID: MessageId = MessageId::first_life(PRODUCER, 0);
+const ID: MessageId = MessageId::in_first_incarnation(PRODUCER, 0);
 
-fn record() -> Numbered {
+fn record() -> JournalEntry {
     let (id, key, version) = (ID, Text::from("ann"), 1);
-    let body = Body(0);
-    let record = Record {
+    let body = MessageBody(0);
+    let record = LogRecord {
         id,
         key,
         version,
         body,
     };
-    Numbered {
+    JournalEntry {
         epoch: 1,
-        change: Change::Appended(0, record),
+        change: LogChange::Appended(0, record),
     }
 }
 
-fn publishes(rig: &mut Rig<S>) -> Vec<(NodeId, Message)> {
-    let publish = Publish::about("ann");
-    let msg = Handover::Publish { id: ID, publish };
-    hears(rig, PRODUCER, Either::Left(Either::Left(msg)))
+fn receive_publish(harness: &mut TestHarness<S>) -> Vec<(NodeId, Message)> {
+    let publish = Publish::with_key("ann");
+    let msg = ProducerMessage::Publish { id: ID, publish };
+    receive(harness, PRODUCER, Either::Left(Either::Left(msg)))
 }
 
 fn accepted() -> (NodeId, Message) {
-    let (id, answer) = (ID, Answer::Accepted);
-    let confirm = Handover::Confirm { id, answer };
+    let (id, answer) = (ID, ConfirmStatus::Accepted);
+    let confirm = ProducerMessage::Confirm { id, status: answer };
     (PRODUCER, Either::Left(Either::Left(confirm)))
 }
 
-const fn fetch(from: u64, last: u32) -> Replication {
+const fn fetch(from: u64, last_epoch: u32) -> ReplicationMessage {
     let epoch = 1;
-    Replication::Fetch { epoch, from, last }
+    ReplicationMessage::Fetch {
+        epoch,
+        from,
+        last_epoch,
+    }
 }
 
 #[test]
-fn a_record_is_accepted_when_those_in_sync_have_it() {
-    let mut rig = server(LEADER, Acks::All, 2, false);
-    let leads = Replication::Leads(term(1, 0, LEADER, &[LEADER, FOLLOWER]));
-    replication(&mut rig, CONTROLLER, leads);
-    assert_eq!(replication(&mut rig, FOLLOWER, fetch(0, 0)), []);
-    let append = Replication::Append {
+fn record_is_confirmed_once_the_isr_has_it() {
+    let mut harness = server(LEADER, Acks::All, 2, false);
+    let announcement = ReplicationMessage::Leads(leader_and_isr(1, 0, LEADER, &[LEADER, FOLLOWER]));
+    receive_replication(&mut harness, CONTROLLER, announcement);
+    assert_eq!(receive_replication(&mut harness, FOLLOWER, fetch(0, 0)), []);
+    let append = ReplicationMessage::Append {
         epoch: 1,
         from: 0,
         changes: vec![record()],
     };
-    assert_eq!(publishes(&mut rig), [(FOLLOWER, Either::Right(append))]);
-    let has_it = replication(&mut rig, FOLLOWER, fetch(1, 1));
-    assert_eq!(has_it, [accepted()]);
-    // The follower is in sync no longer, and the leader alone is too few.
-    let alone = Replication::Leads(term(1, 1, LEADER, &[LEADER]));
-    replication(&mut rig, CONTROLLER, alone);
-    assert_eq!(publishes(&mut rig), []);
-    assert!(rig.marks().contains(&"too_few_in_sync"));
+    assert_eq!(
+        receive_publish(&mut harness),
+        [(FOLLOWER, Either::Right(append))]
+    );
+    let after_fetch = receive_replication(&mut harness, FOLLOWER, fetch(1, 1));
+    assert_eq!(after_fetch, [accepted()]);
+    // The follower drops out of the ISR, which is then smaller than `min_insync_replicas`.
+    let alone = ReplicationMessage::Leads(leader_and_isr(1, 1, LEADER, &[LEADER]));
+    receive_replication(&mut harness, CONTROLLER, alone);
+    assert_eq!(receive_publish(&mut harness), []);
+    assert!(harness.marks().contains(&"too_few_in_sync"));
 }
 
-/// It would wait for an answer to what the follower has said since, and the follower for the next record.
+/// If the leader acted on a reordered fetch, it would wait for an acknowledgment that the follower has already sent,
+/// while the follower waits for the next record.
 #[test]
-fn a_question_that_comes_late_changes_nothing_unless_it_comes_again() {
-    let mut rig = server(LEADER, Acks::All, 2, false);
-    let leads = Replication::Leads(term(1, 0, LEADER, &[LEADER, FOLLOWER]));
-    replication(&mut rig, CONTROLLER, leads);
-    publishes(&mut rig);
-    replication(&mut rig, FOLLOWER, fetch(1, 1));
-    assert_eq!(replication(&mut rig, FOLLOWER, fetch(0, 0)), []);
-    assert_eq!(replication(&mut rig, FOLLOWER, fetch(0, 0)).len(), 1);
+fn stale_fetch_is_ignored_unless_repeated() {
+    let mut harness = server(LEADER, Acks::All, 2, false);
+    let announcement = ReplicationMessage::Leads(leader_and_isr(1, 0, LEADER, &[LEADER, FOLLOWER]));
+    receive_replication(&mut harness, CONTROLLER, announcement);
+    receive_publish(&mut harness);
+    receive_replication(&mut harness, FOLLOWER, fetch(1, 1));
+    assert_eq!(receive_replication(&mut harness, FOLLOWER, fetch(0, 0)), []);
+    assert_eq!(
+        receive_replication(&mut harness, FOLLOWER, fetch(0, 0)).len(),
+        1
+    );
 }
 
 #[test]
-fn a_leader_that_need_not_wait_answers_at_once() {
-    let mut rig = server(LEADER, Acks::Leader, 2, false);
-    let leads = Replication::Leads(term(1, 0, LEADER, &[LEADER, FOLLOWER]));
-    replication(&mut rig, CONTROLLER, leads);
-    assert_eq!(publishes(&mut rig), [accepted()]);
+fn acks_leader_confirms_immediately() {
+    let mut harness = server(LEADER, Acks::Leader, 2, false);
+    let announcement = ReplicationMessage::Leads(leader_and_isr(1, 0, LEADER, &[LEADER, FOLLOWER]));
+    receive_replication(&mut harness, CONTROLLER, announcement);
+    assert_eq!(receive_publish(&mut harness), [accepted()]);
 }
 
-/// A consumer has read the record that the follower has, and says so while that is out of reach.
-fn commits(offset_acks: Acks) -> Vec<(NodeId, Message)> {
-    let mut rig = Rig::new(Server::new(ServerSettings {
+/// Replicates one record, then commits its offset without a further fetch from the follower. Returns the messages that
+/// the leader sends in response to the commit.
+fn commit_offset(offset_acks: Acks) -> Vec<(NodeId, Message)> {
+    let mut harness = TestHarness::new(IsrServer::new(ServerSettings {
         offset_acks,
         ..settings(Acks::All, 1, false)
     }));
-    rig.as_node(LEADER, 5).boot().effects();
-    let leads = Replication::Leads(term(1, 0, LEADER, &[LEADER, FOLLOWER]));
-    replication(&mut rig, CONTROLLER, leads);
+    harness.as_node(LEADER, 5).boot().effects();
+    let announcement = ReplicationMessage::Leads(leader_and_isr(1, 0, LEADER, &[LEADER, FOLLOWER]));
+    receive_replication(&mut harness, CONTROLLER, announcement);
     let generation = Generation {
         rewinds: 0,
         incarnation: 1,
         number: 1,
     };
-    let polls = Reading::Poll {
+    let polls = GroupMessage::Poll {
         incarnation: 0,
         generation,
-        wants: vec![],
+        fetch_positions: vec![],
     };
-    hears(&mut rig, CONSUMER, Either::Left(Either::Right(polls)));
-    publishes(&mut rig);
-    replication(&mut rig, FOLLOWER, fetch(1, 1));
-    let from = Position {
+    receive(&mut harness, CONSUMER, Either::Left(Either::Right(polls)));
+    receive_publish(&mut harness);
+    receive_replication(&mut harness, FOLLOWER, fetch(1, 1));
+    let from = PartitionOffset {
         partition: 0,
         offset: 0,
     };
-    let read = Reading::Commit {
+    let read = GroupMessage::Commit {
         generation,
         from,
-        upto: 1,
+        end: 1,
     };
-    hears(&mut rig, CONSUMER, Either::Left(Either::Right(read)))
+    receive(&mut harness, CONSUMER, Either::Left(Either::Right(read)))
 }
 
 #[test]
-fn an_offset_counts_when_those_in_sync_have_it_unless_the_leader_is_enough() {
+fn offset_commit_follows_offset_acks() {
     let to_consumer = |offset_acks| {
-        let sent = commits(offset_acks).into_iter();
+        let sent = commit_offset(offset_acks).into_iter();
         sent.filter(|(to, _)| *to == CONSUMER).count()
     };
     assert_eq!(to_consumer(Acks::All), 0);
     assert_eq!(to_consumer(Acks::Leader), 1);
 }
 
-/// It has a record that the leader of the next epoch never had.
+/// The follower has a record that the leader does not have.
 #[test]
-fn a_follower_drops_what_the_leader_does_not_have() {
-    let mut rig = server(FOLLOWER, Acks::Leader, 1, false);
-    let leads = Replication::Leads(term(1, 0, LEADER, &[LEADER, FOLLOWER]));
-    let asks = replication(&mut rig, CONTROLLER, leads);
-    assert_eq!(asks, [(LEADER, Either::Right(fetch(0, 0)))]);
-    let append = |from| Replication::Append {
+fn follower_truncates_diverged_changes() {
+    let mut harness = server(FOLLOWER, Acks::Leader, 1, false);
+    let announcement = ReplicationMessage::Leads(leader_and_isr(1, 0, LEADER, &[LEADER, FOLLOWER]));
+    let fetches = receive_replication(&mut harness, CONTROLLER, announcement);
+    assert_eq!(fetches, [(LEADER, Either::Right(fetch(0, 0)))]);
+    let append = |from| ReplicationMessage::Append {
         epoch: 1,
         from,
         changes: vec![record()],
     };
     let more = [(LEADER, Either::Right(fetch(1, 1)))];
-    assert_eq!(replication(&mut rig, LEADER, append(0)), more);
-    assert_eq!(replication(&mut rig, LEADER, append(0)), [], "a copy");
-    assert_eq!(replication(&mut rig, LEADER, append(5)), [], "a gap");
-    let (epoch, upto) = (1, 0);
-    let truncate = |of| Replication::Truncate { epoch, upto, of };
-    let late = replication(&mut rig, LEADER, truncate((1, 0)));
-    assert_eq!(late, [], "it is about an earlier journal");
-    let again = replication(&mut rig, LEADER, truncate((1, 1)));
+    assert_eq!(receive_replication(&mut harness, LEADER, append(0)), more);
+    assert_eq!(
+        receive_replication(&mut harness, LEADER, append(0)),
+        [],
+        "a duplicate is ignored"
+    );
+    assert_eq!(
+        receive_replication(&mut harness, LEADER, append(5)),
+        [],
+        "an append that leaves a gap is ignored"
+    );
+    let (epoch, new_len) = (1, 0);
+    let truncate = |fetched_at| ReplicationMessage::Truncate {
+        epoch,
+        new_len,
+        fetched_at,
+    };
+    let late = receive_replication(&mut harness, LEADER, truncate((1, 0)));
+    assert_eq!(late, [], "the truncation refers to an earlier journal");
+    let again = receive_replication(&mut harness, LEADER, truncate((1, 1)));
     assert_eq!(again, [(LEADER, Either::Right(fetch(0, 0)))]);
-    assert!(rig.marks().contains(&"truncated"));
+    assert!(harness.marks().contains(&"truncated"));
 }
 
 #[test]
-fn two_journals_part_where_their_epochs_do() {
+fn divergence_point_follows_epoch_boundaries() {
     let mut journal = Journal::default();
-    let numbered = |epoch| Numbered { epoch, ..record() };
-    journal.apply(Entry::Appended([1, 1, 3].map(numbered).to_vec()));
-    assert_eq!(journal.parting(3, 2), 2, "it has nothing of epoch 2");
-    assert_eq!(journal.parting(5, 1), 2, "epoch 1 has ended before");
-    assert_eq!(journal.parting(2, 4), 1, "one step back, at the least");
+    let entry = |epoch| JournalEntry { epoch, ..record() };
+    journal.apply(JournalWrite::Appended([1, 1, 3].map(entry).to_vec()));
+    assert_eq!(
+        journal.divergence_point(3, 2),
+        2,
+        "this journal has no change from epoch 2"
+    );
+    assert_eq!(journal.divergence_point(5, 1), 2, "epoch 1 ends at index 2");
+    assert_eq!(
+        journal.divergence_point(2, 4),
+        1,
+        "at least one change is removed"
+    );
 }
 
-/// Who leads after the leader was not heard of, if only the leader was in sync.
+/// Shrinks the ISR to the leader alone, expires the leader's session, and returns the new leader.
 fn successor(unclean: bool) -> Option<NodeId> {
-    let mut rig = server(CONTROLLER, Acks::All, 1, unclean);
+    let mut harness = server(CONTROLLER, Acks::All, 1, unclean);
     let incarnation = 0;
     for broker in [LEADER, FOLLOWER] {
-        replication(&mut rig, broker, Replication::Alive { incarnation });
+        receive_replication(
+            &mut harness,
+            broker,
+            ReplicationMessage::Alive { incarnation },
+        );
     }
-    let alone = Replication::InSync {
-        after: (1, 0),
+    let alone = ReplicationMessage::InSync {
+        expected_version: (1, 0),
         in_sync: vec![LEADER],
     };
-    replication(&mut rig, LEADER, alone);
-    let effects = rig.timer(ServerTimer::Broker(LEADER)).effects();
+    receive_replication(&mut harness, LEADER, alone);
+    let effects = harness.timer(ServerTimer::Broker(LEADER)).effects();
     let leader = effects.into_iter().find_map(|effect| match effect {
-        Effect::Persist(Entry::Term(term)) => Some(term.leader()),
+        Effect::Persist(JournalWrite::Term(state)) => Some(state.leader()),
         _ => None,
     });
-    leader.expect("it decides something")
+    leader.expect("the controller persists a decision")
 }
 
 #[test]
-fn nobody_leads_who_was_not_in_sync_unless_it_may() {
+fn out_of_sync_broker_leads_only_after_unclean_election() {
     assert_eq!(successor(false), None);
     assert_eq!(successor(true), Some(FOLLOWER));
 }
 
-fn flushes(me: NodeId) -> Rig<S> {
-    let mut rig = Rig::new(Server::new(ServerSettings {
-        flush: Some(Span::from_secs(1)),
+fn flushing_server(me: NodeId) -> TestHarness<S> {
+    let mut harness = TestHarness::new(IsrServer::new(ServerSettings {
+        flush_interval: Some(SimDuration::from_secs(1)),
         ..settings(Acks::All, 1, false)
     }));
-    rig.as_node(me, 5).boot().effects();
-    rig
+    harness.as_node(me, 5).boot().effects();
+    harness
 }
 
 #[test]
-fn who_flushes_later_answers_before_it_has_written() {
-    let mut rig = flushes(LEADER);
-    let leads = Replication::Leads(term(1, 0, LEADER, &[LEADER]));
-    replication(&mut rig, CONTROLLER, leads);
+fn periodic_flush_confirms_before_writing() {
+    let mut harness = flushing_server(LEADER);
+    let announcement = ReplicationMessage::Leads(leader_and_isr(1, 0, LEADER, &[LEADER]));
+    receive_replication(&mut harness, CONTROLLER, announcement);
     let written = |effects: Vec<Effect<S>>| {
         let is_write = |effect: &&Effect<S>| matches!(effect, Effect::Persist(_));
         effects.iter().filter(is_write).count()
     };
-    let (id, publish) = (ID, Publish::about("ann"));
-    let msg = Either::Left(Either::Left(Handover::Publish { id, publish }));
+    let (id, publish) = (ID, Publish::with_key("ann"));
+    let msg = Either::Left(Either::Left(ProducerMessage::Publish { id, publish }));
     let from = PRODUCER;
-    let effects = rig.indication(Arrival { from, msg }).effects();
+    let effects = harness.indication(Arrival { from, msg }).effects();
     let (to, msg) = accepted();
-    let answer = Effect::Request(Transmit { to: to.into(), msg });
-    assert!(effects.contains(&answer));
+    let confirm = Effect::Request(Transmit { to: to.into(), msg });
+    assert!(effects.contains(&confirm));
     assert_eq!(written(effects), 0);
-    assert_eq!(written(rig.timer(ServerTimer::Flush).effects()), 1);
-    assert_eq!(written(rig.timer(ServerTimer::Flush).effects()), 0);
+    assert_eq!(written(harness.timer(ServerTimer::Flush).effects()), 1);
+    assert_eq!(written(harness.timer(ServerTimer::Flush).effects()), 0);
 }
 
-/// It may have lost what it had not flushed, and the other one has all.
+/// With periodic flushing, a restarted leader may have lost changes that the follower still has.
 #[test]
-fn who_was_down_leads_no_more_unless_its_disk_has_all() {
-    let next = |mut rig: Rig<S>| {
+fn restarted_leader_is_reelected_only_with_synchronous_writes() {
+    let next = |mut harness: TestHarness<S>| {
         for (broker, incarnation) in [(LEADER, 0), (FOLLOWER, 0), (LEADER, 1)] {
-            replication(&mut rig, broker, Replication::Alive { incarnation });
+            receive_replication(
+                &mut harness,
+                broker,
+                ReplicationMessage::Alive { incarnation },
+            );
         }
-        let told = replication(&mut rig, PRODUCER, Replication::WhoLeads);
-        match &told[..] {
-            [(_, Either::Right(Replication::Leads(term)))] => term.leader(),
+        let response = receive_replication(&mut harness, PRODUCER, ReplicationMessage::WhoLeads);
+        match &response[..] {
+            [(_, Either::Right(ReplicationMessage::Leads(state)))] => state.leader(),
             _ => None,
         }
     };
-    assert_eq!(next(flushes(CONTROLLER)), Some(FOLLOWER));
-    let writes_at_once = server(CONTROLLER, Acks::All, 1, false);
-    assert_eq!(next(writes_at_once), Some(LEADER));
+    assert_eq!(next(flushing_server(CONTROLLER)), Some(FOLLOWER));
+    let synchronous = server(CONTROLLER, Acks::All, 1, false);
+    assert_eq!(next(synchronous), Some(LEADER));
 }

@@ -1,139 +1,153 @@
-//! Two brokers with the same queues: if the first one is gone, its mirror takes over.
+//! Queue mirroring: a mirror broker replicates the queues and takes over if the primary fails.
 //!
-//! Source: the mirrored queues of RabbitMQ; primary and backup, Budhiraja, Marzullo, Schneider, Toueg 1993. The first broker tells its mirror
-//! of each change, in order, and confirms a message when the mirror has it, too. While the mirror has messages, or a producer turns to it,
-//! it asks whether the first one is there. Who misses too many questions, or crashes, has lost the queues for good.
-//! Where it fails: while the mirror is down nothing is accepted. If the first one is only cut off for a while, what it had delivered is
-//! delivered again.
+//! Source: RabbitMQ's mirrored queues; primary-backup replication (Budhiraja, Marzullo, Schneider and Toueg 1993). The
+//! primary sends every change to the mirror, in order, and confirms a message only after the mirror has it. The mirror
+//! pings the primary while it holds messages or when a producer contacts it. A primary that crashes or misses too many
+//! pings loses the queues permanently.
+//!
+//! Limitations: no messages are accepted while the mirror is down. If the primary is only temporarily partitioned, the
+//! mirror redelivers messages that the primary has already delivered.
 
 use sim_core::kernel::prelude::*;
 
-use super::super::message::Delivering;
-use super::super::mirror::{Mirroring, Pair};
-use super::super::store::Change;
+use super::super::message::ConsumerMessage;
+use super::super::mirror::{MirrorMessage, MirrorSettings};
+use super::super::store::QueueChange;
 use super::{Broker, BrokerTimer, Role};
 
-/// How many questions in a row the first broker may miss.
-const MISSED_MAX: u32 = 3;
+/// Number of consecutive pings that the primary can miss before the mirror takes over.
+const MAX_MISSED_PINGS: u32 = 3;
 
-/// Lives of a mirror count from here: consumers know its deliveries for newer than those of the first broker.
-pub(super) const LIVES_OF_MIRROR: u32 = 1 << 31;
+/// Offset added to the mirror's incarnation, so that consumers treat its deliveries as newer than the primary's.
+pub(super) const MIRROR_INCARNATION_BASE: u32 = 1 << 31;
 
 impl<Q: AtLeast<FairLoss>> Broker<Q> {
-    /// What this process is when it starts.
+    /// Returns this broker's role at startup. The original primary is deposed if it has restarted.
     pub(super) fn role_at_boot(&self, fx: &mut impl Effects<Self>) -> Role {
         match self.settings.mirror {
-            None => Role::Leads,
-            Some(pair) if fx.me() == pair.first => match self.incarnation {
-                0 => Role::Leads,
-                _ => Role::Left,
+            None => Role::Primary,
+            Some(mirror_settings) if fx.me() == mirror_settings.primary => match self.incarnation {
+                0 => Role::Primary,
+                _ => Role::Deposed,
             },
-            Some(_) if self.store.has_taken_over => Role::Leads,
-            Some(_) => Role::Follows { missed: None },
+            Some(_) if self.store.has_taken_over => Role::Primary,
+            Some(_) => Role::Mirror { missed: None },
         }
     }
 
-    pub(super) fn on_mirroring(&mut self, msg: Mirroring, fx: &mut impl Effects<Self>) {
-        let Some(pair) = self.settings.mirror else {
+    pub(super) fn on_mirror_message(&mut self, msg: MirrorMessage, fx: &mut impl Effects<Self>) {
+        let Some(mirror_settings) = self.settings.mirror else {
             return fx.mark("broker_message_refused");
         };
-        let is_first = fx.me() == pair.first;
-        if let Role::Follows {
+        let is_primary = fx.me() == mirror_settings.primary;
+        if let Role::Mirror {
             missed: Some(missed),
         } = &mut self.role
         {
             *missed = 0;
         }
         match (msg, self.role) {
-            (Mirroring::Copy { number, change }, Role::Follows { .. }) => {
-                if number == self.store.changes() {
+            (MirrorMessage::Copy { number, change }, Role::Mirror { .. }) => {
+                if number == self.store.change_count() {
                     fx.persist(change.clone());
                     self.store.apply(change);
                 }
-                let copied = Mirroring::Copied(self.store.changes());
-                Self::tell(pair.first, copied, fx);
-                self.watch(fx);
+                let copied = MirrorMessage::Copied(self.store.change_count());
+                Self::send_to_peer(mirror_settings.primary, copied, fx);
+                self.monitor_primary(fx);
             }
-            (Mirroring::Copy { .. }, Role::Leads) if !is_first => {
-                Self::tell(pair.first, Mirroring::TakenOver, fx);
+            (MirrorMessage::Copy { .. }, Role::Primary) if !is_primary => {
+                Self::send_to_peer(mirror_settings.primary, MirrorMessage::TakenOver, fx);
             }
-            (Mirroring::Copied(copied), Role::Leads) if is_first => {
+            (MirrorMessage::Copied(copied), Role::Primary) if is_primary => {
                 while self
-                    .uncopied
+                    .unmirrored
                     .front()
                     .is_some_and(|(number, _)| *number < copied)
                 {
-                    self.uncopied.pop_front();
+                    self.unmirrored.pop_front();
                 }
-                self.confirm_settled(fx);
+                self.send_durable_confirms(fx);
             }
-            (Mirroring::Ask, Role::Leads) if is_first => {
-                Self::tell(pair.mirror, Mirroring::Here, fx);
+            (MirrorMessage::Ask, Role::Primary) if is_primary => {
+                Self::send_to_peer(mirror_settings.mirror, MirrorMessage::Here, fx);
             }
-            (Mirroring::TakenOver, Role::Leads) if is_first => self.leave(fx),
+            (MirrorMessage::TakenOver, Role::Primary) if is_primary => self.step_down(fx),
             _ => (),
         }
     }
 
-    fn tell(to: NodeId, msg: Mirroring, fx: &mut impl Effects<Self>) {
-        fx.send(to, Either::Right(Delivering::Mirror(msg)));
+    fn send_to_peer(to: NodeId, msg: MirrorMessage, fx: &mut impl Effects<Self>) {
+        fx.send(to, Either::Right(ConsumerMessage::Mirror(msg)));
     }
 
-    /// The first broker says again what the mirror may not have heard; the mirror asks again whether the first one is there.
+    /// Handles the mirror timer. The primary retransmits unacknowledged changes. The mirror pings the primary, or takes
+    /// over after too many missed pings.
     pub(super) fn on_mirror_timer(&mut self, fx: &mut impl Effects<Self>) {
-        let Some(pair) = self.settings.mirror else {
+        let Some(mirror_settings) = self.settings.mirror else {
             return;
         };
         match self.role {
-            Role::Leads if !self.uncopied.is_empty() => {
-                for (number, change) in self.uncopied.clone() {
-                    Self::tell(pair.mirror, Mirroring::Copy { number, change }, fx);
+            Role::Primary if !self.unmirrored.is_empty() => {
+                for (number, change) in self.unmirrored.clone() {
+                    Self::send_to_peer(
+                        mirror_settings.mirror,
+                        MirrorMessage::Copy { number, change },
+                        fx,
+                    );
                 }
-                fx.arm(BrokerTimer::Mirror, pair.retry);
+                fx.arm(BrokerTimer::Mirror, mirror_settings.retry_interval);
             }
-            Role::Follows { missed: Some(0) } if self.store.messages.is_empty() => {
-                self.role = Role::Follows { missed: None };
+            Role::Mirror { missed: Some(0) } if self.store.messages.is_empty() => {
+                self.role = Role::Mirror { missed: None };
             }
-            Role::Follows {
+            Role::Mirror {
                 missed: Some(missed),
-            } if missed >= MISSED_MAX => {
+            } if missed >= MAX_MISSED_PINGS => {
                 fx.mark("taken_over");
-                self.write(Change::TakenOver, fx);
-                self.role = Role::Leads;
-                self.enter_all(fx);
+                self.write(QueueChange::TakenOver, fx);
+                self.role = Role::Primary;
+                self.rebuild_queues(fx);
             }
-            Role::Follows {
+            Role::Mirror {
                 missed: Some(missed),
-            } => self.ask(pair, missed + 1, fx),
+            } => self.ping_primary(mirror_settings, missed + 1, fx),
             _ => (),
         }
     }
 
-    /// A mirror has reason to ask whether the first broker is there.
-    pub(super) fn watch(&mut self, fx: &mut impl Effects<Self>) {
-        if let (Role::Follows { missed: None }, Some(pair)) = (self.role, self.settings.mirror) {
-            self.ask(pair, 1, fx);
+    /// Starts pinging the primary, if this broker is the mirror and is not pinging it yet.
+    pub(super) fn monitor_primary(&mut self, fx: &mut impl Effects<Self>) {
+        if let (Role::Mirror { missed: None }, Some(mirror_settings)) =
+            (self.role, self.settings.mirror)
+        {
+            self.ping_primary(mirror_settings, 1, fx);
         }
     }
 
-    fn ask(&mut self, pair: Pair, missed: u32, fx: &mut impl Effects<Self>) {
+    fn ping_primary(
+        &mut self,
+        mirror_settings: MirrorSettings,
+        missed: u32,
+        fx: &mut impl Effects<Self>,
+    ) {
         let missed = Some(missed);
-        self.role = Role::Follows { missed };
-        Self::tell(pair.first, Mirroring::Ask, fx);
-        fx.arm(BrokerTimer::Mirror, pair.retry);
+        self.role = Role::Mirror { missed };
+        Self::send_to_peer(mirror_settings.primary, MirrorMessage::Ask, fx);
+        fx.arm(BrokerTimer::Mirror, mirror_settings.retry_interval);
     }
 
-    /// The queues are no longer its own.
-    fn leave(&mut self, fx: &mut impl Effects<Self>) {
-        let places = core::mem::take(&mut self.holders).into_keys();
-        places.for_each(|place| fx.disarm(BrokerTimer::Visible(place)));
+    /// Stops serving the queues after the mirror has taken over.
+    fn step_down(&mut self, fx: &mut impl Effects<Self>) {
+        let offsets = core::mem::take(&mut self.unacked).into_keys();
+        offsets.for_each(|offset| fx.disarm(BrokerTimer::Visible(offset)));
         fx.disarm(BrokerTimer::Mirror);
-        self.uncopied.clear();
+        self.unmirrored.clear();
         self.unconfirmed.clear();
-        self.role = Role::Left;
-        fx.level("depth", 0);
-        if self.limits_bytes() {
-            fx.level("queue_bytes", 0);
+        self.role = Role::Deposed;
+        fx.gauge("depth", 0);
+        if self.has_byte_limit() {
+            fx.gauge("queue_bytes", 0);
         }
     }
 }

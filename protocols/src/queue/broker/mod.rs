@@ -1,20 +1,24 @@
-//! The broker of a queue: it keeps messages until a consumer has processed them.
+//! A queue broker, which stores each message until a consumer has processed it.
 //!
-//! Source: the model of AMQP 0-9-1 with prefetch, and the visibility timeout and message groups of Amazon SQS. Needs fair-loss
-//! links. Cost without failures: a confirmation and a delivery a message, and two writes if the queue is durable. Model:
-//! crash-recovery; what was being processed when the broker crashed is delivered again.
-//! Where it fails: a consumer that takes longer than the visibility timeout is taken for dead, and somebody else gets its message too. A
-//! queue in memory is empty after a crash.
+//! Source: the AMQP 0-9-1 model with prefetch; the visibility timeout and message groups of Amazon SQS. Requires
+//! fair-loss links.
+//!
+//! Cost without failures: one confirm and one delivery per message, plus two disk writes if the queue is durable.
+//!
+//! Fault model: crash-recovery. After a restart, the broker redelivers all unacknowledged messages.
+//!
+//! Limitations: a consumer that exceeds the visibility timeout is presumed dead, so its message is also delivered to
+//! another consumer. A crash loses the contents of in-memory queues.
 
-mod arriving;
-mod confirming;
-mod consuming;
-mod ending;
+mod confirms;
+mod dead_letter;
+mod delivery;
+mod limits;
 mod mirroring;
 mod polling;
-mod preparing;
-mod relaying;
-mod room;
+mod publish;
+mod transaction;
+mod transient;
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec;
@@ -26,38 +30,40 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::wire;
 
-use super::message::{Delivering, Message};
+use super::message::{ConsumerMessage, Message};
+use super::queue_state::QueueState;
 use super::settings::{BrokerSettings, QueueSettings};
-use super::store::{Change, Store, Stored};
-use super::waiting::Waiting;
-use crate::messaging::{Answer, Handover, MessageId, Messaging, Progress, Publish, Telling};
-use mirroring::LIVES_OF_MIRROR;
+use super::store::{QueueChange, QueueStore, StoredMessage};
+use crate::messaging::{
+    ConfirmStatus, IndicationOnly, MessageEvent, MessageId, Messaging, ProducerMessage, Publish,
+};
+use mirroring::MIRROR_INCARNATION_BASE;
 
-/// The timers.
+/// A timer of the queue broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum BrokerTimer {
-    /// The consumer of the message in this place has taken too long.
+    /// The visibility timeout of the message at this offset elapsed.
     Visible(u64),
-    /// The oldest message expires.
+    /// The TTL of the oldest message elapsed.
     Expiry,
-    /// Consumers may have the message in this place from now on.
+    /// The delivery delay of the message at this offset elapsed.
     Due(u64),
-    /// What has been changed is written down.
+    /// The flush interval elapsed, so buffered changes are written to disk.
     Flush,
-    /// Consumers with messages are asked whether they are there.
+    /// The broker sends heartbeats to consumers that hold messages.
     Heartbeat,
-    /// The other one of two brokers has said nothing.
+    /// The primary retransmits unacknowledged changes, or the mirror pings the primary.
     Mirror,
-    /// This consumer has asked for a message, and there was none all the time.
+    /// This consumer's long poll timed out without a message.
     Waited(NodeId),
 }
 
 impl fmt::Display for BrokerTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            BrokerTimer::Visible(place) => write!(f, "message {place} visible"),
+            BrokerTimer::Visible(offset) => write!(f, "message {offset} visible"),
             BrokerTimer::Expiry => f.write_str("expiry"),
-            BrokerTimer::Due(place) => write!(f, "message {place} due"),
+            BrokerTimer::Due(offset) => write!(f, "message {offset} due"),
             BrokerTimer::Flush => f.write_str("flush"),
             BrokerTimer::Heartbeat => f.write_str("heartbeat"),
             BrokerTimer::Mirror => f.write_str("no word of the other broker"),
@@ -66,95 +72,103 @@ impl fmt::Display for BrokerTimer {
     }
 }
 
-/// The process that keeps the queues, over links `Q`.
+/// A broker that hosts queues, over links with the guarantee `Q`.
 ///
-/// It marks `redelivered` when a message goes to a consumer again, `visible_again` when a consumer has taken too long, `heartbeat_missed` when
-/// one does not answer, `unroutable` when no queue is bound for a message, `publish_forbidden` when a producer may not publish where it wants
-/// to, `message_too_large`, `read_forbidden` when a consumer may not read its queue, `taken_over` when a mirror has the queues from now on, and
-/// `broker_message_refused` for what is not for it. It tells the `depth` of its queues together, and their `queue_bytes` if there is a limit to
-/// them.
+/// Marks:
+/// * `redelivered`: a message was delivered again.
+/// * `visible_again`: a visibility timeout elapsed.
+/// * `heartbeat_missed`: a consumer stopped responding to heartbeats.
+/// * `unroutable`: no queue is bound for a message.
+/// * `publish_forbidden`: a producer lacks permission to publish to the destination.
+/// * `message_too_large`: a message exceeds the size limit.
+/// * `read_forbidden`: a consumer lacks permission to read its queue.
+/// * `taken_over`: the mirror took over the queues.
+/// * `broker_message_refused`: the broker received an unexpected message.
+///
+/// Gauges: `depth` is the total number of messages in all queues. `queue_bytes` is their total size, and is reported
+/// only if a queue has a byte limit.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Broker<Q> {
     settings: BrokerSettings,
     incarnation: u32,
-    /// What its disk holds if the queues are durable.
-    store: Store,
-    queues: Vec<Waiting>,
-    /// Who processes the message in a place.
-    holders: BTreeMap<u64, NodeId>,
-    /// Places of messages that a consumer has received, if producers wait for that.
+    /// Contents of the queues. If they are durable, the disk holds the same state after each flush.
+    store: QueueStore,
+    queues: Vec<QueueState>,
+    /// Consumer that holds each unacknowledged message, by offset.
+    unacked: BTreeMap<u64, NodeId>,
+    /// Offsets of the messages that a consumer has received. Used only in `ConfirmMode::UntilDelivered`.
     received: BTreeSet<u64>,
     /// Unconfirmed messages whose copies were all enqueued in this incarnation. After a restart, the broker may have only some
     /// copies of a message until its producer retries.
     fully_routed: BTreeSet<MessageId>,
-    /// Changes that wait to be written together.
-    block: Vec<Change>,
-    /// Changes that the mirror may not have, with their numbers.
-    uncopied: VecDeque<(u64, Change)>,
-    /// Answers that wait until so many changes are written, and copied.
-    unconfirmed: VecDeque<(u64, MessageId, Handover)>,
+    /// Changes buffered until the next flush.
+    write_buffer: Vec<QueueChange>,
+    /// Changes that the mirror has not acknowledged, with their sequence numbers.
+    unmirrored: VecDeque<(u64, QueueChange)>,
+    /// Deferred responses to producers, each with the number of changes that must be persisted and mirrored first.
+    unconfirmed: VecDeque<(u64, MessageId, ProducerMessage)>,
     role: Role,
-    /// Consumers are asked whether they are there.
-    beats: bool,
-    /// When the timer runs out that waits for messages to expire.
-    awaits_expiry: Option<LocalTime>,
-    /// How many messages it has told of last, if it has told of any.
-    told: Option<usize>,
-    /// The same of their bytes.
-    told_bytes: Option<u64>,
+    /// Whether the heartbeat timer is running.
+    heartbeat_armed: bool,
+    /// Deadline of the expiry timer, if it is running.
+    expiry_timer_at: Option<LocalTime>,
+    /// Last reported value of the `depth` gauge.
+    reported_depth: Option<usize>,
+    /// Last reported value of the `queue_bytes` gauge.
+    reported_bytes: Option<u64>,
     link: PhantomData<fn() -> Q>,
 }
 
-/// What a broker is, if there are two of them.
+/// The role of a broker in a mirrored pair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Role {
-    /// It has the queues. So has a broker that is alone.
-    Leads,
-    /// It has a copy of them.
-    Follows {
-        /// How many questions the other one has not answered, if it is being asked.
+    /// Serves the queues. A broker without a mirror always has this role.
+    Primary,
+    /// Replicates the primary's queues.
+    Mirror {
+        /// Number of unanswered pings, or `None` if the mirror is not monitoring the primary.
         missed: Option<u32>,
     },
-    /// It was gone, and its queues are another's.
-    Left,
+    /// A former primary that has lost the queues to the mirror.
+    Deposed,
 }
 
-/// The place of the queue in which this copy of a message is.
-fn queue_of(id: MessageId) -> usize {
+/// Returns the index of the queue that holds this copy of a message.
+fn queue_index(id: MessageId) -> usize {
     usize::from(id.producer.queue).saturating_sub(1)
 }
 
-/// The number of the queue in this place, as names of messages say it.
-fn number(queue: usize) -> u8 {
-    u8::try_from(queue + 1).expect("there are no more queues than numbers")
+/// Converts a queue index to the 1-based queue number used in message IDs.
+fn queue_number(queue: usize) -> u8 {
+    u8::try_from(queue + 1).expect("the queue number fits in a u8")
 }
 
 impl<Q> Broker<Q> {
-    /// A broker with empty queues.
+    /// Creates a broker with empty queues.
     #[must_use]
     pub fn new(settings: BrokerSettings) -> Self {
-        let waiting = |queue: &QueueSettings| Waiting::new(settings.order, &queue.consumers);
+        let new_queue = |queue: &QueueSettings| QueueState::new(settings.order, &queue.consumers);
         Broker {
-            queues: settings.queues.iter().map(waiting).collect(),
+            queues: settings.queues.iter().map(new_queue).collect(),
             settings,
             incarnation: 0,
-            store: Store::default(),
-            holders: BTreeMap::new(),
+            store: QueueStore::default(),
+            unacked: BTreeMap::new(),
             received: BTreeSet::new(),
             fully_routed: BTreeSet::new(),
-            block: Vec::new(),
-            uncopied: VecDeque::new(),
+            write_buffer: Vec::new(),
+            unmirrored: VecDeque::new(),
             unconfirmed: VecDeque::new(),
-            role: Role::Leads,
-            beats: false,
-            awaits_expiry: None,
-            told: None,
-            told_bytes: None,
+            role: Role::Primary,
+            heartbeat_armed: false,
+            expiry_timer_at: None,
+            reported_depth: None,
+            reported_bytes: None,
             link: PhantomData,
         }
     }
 
-    /// How many messages are in the queues, those included that are being processed.
+    /// Returns the number of messages in all queues, including unacknowledged ones.
     #[must_use]
     pub fn depth(&self) -> usize {
         self.store.messages.len()
@@ -162,133 +176,145 @@ impl<Q> Broker<Q> {
 }
 
 impl<Q: AtLeast<FairLoss>> Protocol for Broker<Q> {
-    type Offers = Telling<Messaging>;
+    type Offers = IndicationOnly<Messaging>;
     type Needs = Link<Message, Q>;
     type Timer = BrokerTimer;
-    type Disk = Store;
+    type Disk = QueueStore;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => self.on_boot(boot, fx),
             Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg }) => match msg {
-                Either::Right(Delivering::Mirror(msg)) => self.on_mirroring(msg, fx),
-                msg if self.role == Role::Leads => self.on_message(from, msg, fx),
-                // Its producer has turned to it: the first broker may be gone.
-                Either::Left(_) => self.watch(fx),
+                Either::Right(ConsumerMessage::Mirror(msg)) => self.on_mirror_message(msg, fx),
+                msg if self.role == Role::Primary => self.on_message(from, msg, fx),
+                // A producer contacted the mirror, so the primary may be down.
+                Either::Left(_) => self.monitor_primary(fx),
                 Either::Right(_) => (),
             },
             Event::Timer(BrokerTimer::Mirror) => self.on_mirror_timer(fx),
-            Event::Timer(timer) if self.role == Role::Leads => self.on_timer(timer, fx),
+            Event::Timer(timer) if self.role == Role::Primary => self.on_timer(timer, fx),
             Event::Timer(_) => (),
         }
-        if self.role == Role::Leads {
-            self.go_on(fx);
+        if self.role == Role::Primary {
+            self.dispatch(fx);
         }
     }
 }
 
 impl<Q: AtLeast<FairLoss>> Broker<Q> {
-    fn on_boot(&mut self, boot: Boot<Store>, fx: &mut impl Effects<Self>) {
+    fn on_boot(&mut self, boot: Boot<QueueStore>, fx: &mut impl Effects<Self>) {
         self.incarnation = boot.incarnation;
         self.store = boot.disk;
         self.role = self.role_at_boot(fx);
         if self
             .settings
             .mirror
-            .is_some_and(|pair| fx.me() == pair.mirror)
+            .is_some_and(|mirror_settings| fx.me() == mirror_settings.mirror)
         {
-            self.incarnation += LIVES_OF_MIRROR;
+            self.incarnation += MIRROR_INCARNATION_BASE;
         }
-        if self.role == Role::Leads {
-            self.enter_all(fx);
+        if self.role == Role::Primary {
+            self.rebuild_queues(fx);
         } else if !self.store.messages.is_empty() {
-            self.watch(fx);
+            self.monitor_primary(fx);
         }
     }
 
-    /// All that is in the store has its place in its queue from now on. After a crash or a takeover a move to another queue may have been
-    /// announced but not written. So the broker announces the present queues of every message.
-    fn enter_all(&mut self, fx: &mut impl Effects<Self>) {
-        if self.settings.polls.is_none() {
-            self.refuse_readers(fx);
+    /// Rebuilds the in-memory queues from the store.
+    ///
+    /// Before a crash or a failover, a move to another queue may have been reported but not persisted. The broker
+    /// therefore reports the current queues of every message again.
+    fn rebuild_queues(&mut self, fx: &mut impl Effects<Self>) {
+        if self.settings.poll_wait.is_none() {
+            self.notify_denied_consumers(fx);
         }
         let mut queues = self.settings.queues.iter();
-        if queues.any(|queue| queue.dead_letters.is_some()) {
+        if queues.any(|queue| queue.dead_letter_target.is_some()) {
             let mut all: BTreeMap<MessageId, Vec<u8>> = BTreeMap::new();
-            // What lies in a queue that nobody reads has come to its end.
+            // Skip messages in terminal queues, which have no consumers. Their outcome is final.
             let stored = self.store.messages.values();
-            let is_open = |stored: &&Stored| !self.settings.queues[queue_of(stored.id)].is_last();
-            for Stored { id, .. } in stored.filter(is_open) {
+            let is_open = |stored: &&StoredMessage| {
+                !self.settings.queues[queue_index(stored.id)].is_terminal()
+            };
+            for StoredMessage { id, .. } in stored.filter(is_open) {
                 let queues = all.entry(id.in_queue(0)).or_default();
                 queues.push(id.producer.queue);
             }
             for (id, queues) in all {
-                fx.indicate(Progress::Routed { id, queues });
+                fx.indicate(MessageEvent::Routed { id, queues });
             }
         }
         if !self.store.prepared.is_empty() {
-            self.tell_in_doubt(fx);
+            self.report_in_doubt(fx);
         }
-        let places: Vec<u64> = self.store.messages.keys().copied().collect();
-        for place in places {
-            self.enter(place, fx);
+        let offsets: Vec<u64> = self.store.messages.keys().copied().collect();
+        for offset in offsets {
+            self.add_to_queue(offset, fx);
         }
     }
 
     fn on_message(&mut self, from: NodeId, msg: Message, fx: &mut impl Effects<Self>) {
         match msg {
-            Either::Left(Handover::Publish { id, publish }) if id.producer.node == from => {
-                if let Some(why) = self.refuses(from, &publish) {
-                    fx.mark(why);
-                    return self.confirm(id, Answer::Refused, fx);
+            Either::Left(ProducerMessage::Publish { id, publish }) if id.producer.node == from => {
+                if let Some(mark) = self.rejection_mark(from, &publish) {
+                    fx.mark(mark);
+                    return self.confirm(id, ConfirmStatus::Refused, fx);
                 }
                 if self.settings.transient {
                     return self.relay(id, &publish, fx);
                 }
-                let answer = self.on_publish(vec![(id, publish)], fx);
-                if answer == Answer::Refused || self.has_come_far(id) {
-                    self.confirm(id, answer, fx);
+                let status = self.on_publish(vec![(id, publish)], fx);
+                if status == ConfirmStatus::Refused || self.can_confirm(id) {
+                    self.confirm(id, status, fx);
                 } else if self.settings.routes.is_some() {
                     self.fully_routed.insert(id);
                 }
             }
-            Either::Left(Handover::Batch { id, messages }) if id.producer.node == from => {
+            Either::Left(ProducerMessage::Batch { id, messages }) if id.producer.node == from => {
                 let mut all = messages.iter();
-                let answer = match all.find_map(|(_, publish)| self.refuses(from, publish)) {
+                let status = match all.find_map(|(_, publish)| self.rejection_mark(from, publish)) {
                     None => self.on_publish(messages, fx),
-                    Some(why) => {
-                        fx.mark(why);
-                        Answer::Refused
+                    Some(mark) => {
+                        fx.mark(mark);
+                        ConfirmStatus::Refused
                     }
                 };
-                self.confirm(id, answer, fx);
+                self.confirm(id, status, fx);
             }
-            Either::Left(Handover::Replay { id, replay }) if id.producer.node == from => {
+            Either::Left(ProducerMessage::Replay { id, replay }) if id.producer.node == from => {
                 self.on_replay(id, replay.from, fx);
-                self.confirm(id, Answer::Accepted, fx);
+                self.confirm(id, ConfirmStatus::Accepted, fx);
             }
-            Either::Left(Handover::Transaction { id, step }) if id.producer.node == from => {
-                self.on_step(id, step, fx);
+            Either::Left(ProducerMessage::Transaction { id, step }) if id.producer.node == from => {
+                self.on_coordinator_message(id, step, fx);
             }
-            Either::Left(Handover::Taken { place, id }) => {
-                if !self.is_other(place, id) {
-                    self.on_ack(from, place, fx);
+            Either::Left(ProducerMessage::Taken { offset, id }) => {
+                if !self.is_stale_offset(offset, id) {
+                    self.on_ack(from, offset, fx);
                 }
             }
-            Either::Right(msg) if self.settings.transient => self.on_word(&msg, fx),
-            // A broker that loses its queue in a crash gives places again.
+            Either::Right(msg) if self.settings.transient => self.on_transient_ack(&msg, fx),
+            // A broker that loses its queues in a crash reuses offsets, so the response may refer to an earlier
+            // message.
             Either::Right(
-                Delivering::Ack { place, id }
-                | Delivering::Nack { place, id }
-                | Delivering::Received { place, id },
-            ) if self.is_other(place, id) => {}
-            Either::Right(Delivering::Ack { place, .. }) => self.on_ack(from, place, fx),
-            Either::Right(Delivering::Nack { place, .. }) => self.on_nack(from, place, fx),
-            Either::Right(Delivering::Received { place, id }) => self.on_received(place, id, fx),
-            Either::Right(Delivering::Alive(life)) => self.on_alive(from, life, fx),
-            Either::Right(Delivering::Ask { life, number }) => {
-                self.on_question(from, (life, number), fx);
+                ConsumerMessage::Ack { offset, id }
+                | ConsumerMessage::Nack { offset, id }
+                | ConsumerMessage::Received { offset, id },
+            ) if self.is_stale_offset(offset, id) => {}
+            Either::Right(ConsumerMessage::Ack { offset, .. }) => self.on_ack(from, offset, fx),
+            Either::Right(ConsumerMessage::Nack { offset, .. }) => self.on_nack(from, offset, fx),
+            Either::Right(ConsumerMessage::Received { offset, id }) => {
+                self.on_received(offset, id, fx)
+            }
+            Either::Right(ConsumerMessage::Alive(incarnation)) => {
+                self.on_alive(from, incarnation, fx)
+            }
+            Either::Right(ConsumerMessage::Ask {
+                incarnation,
+                number,
+            }) => {
+                self.on_poll(from, (incarnation, number), fx);
             }
             _ => fx.mark("broker_message_refused"),
         }
@@ -296,36 +322,38 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
 
     fn on_timer(&mut self, timer: BrokerTimer, fx: &mut impl Effects<Self>) {
         match timer {
-            BrokerTimer::Visible(place) => self.on_visible(place, fx),
-            BrokerTimer::Expiry => self.awaits_expiry = None,
-            BrokerTimer::Due(place) => {
-                // It may have expired before.
-                if let Some(stored) = self.store.messages.get(&place) {
-                    self.queues[queue_of(stored.id)].line_up(place, &stored.publish);
+            BrokerTimer::Visible(offset) => self.on_visibility_timeout(offset, fx),
+            BrokerTimer::Expiry => self.expiry_timer_at = None,
+            BrokerTimer::Due(offset) => {
+                // The message may have expired during its delay.
+                if let Some(stored) = self.store.messages.get(&offset) {
+                    self.queues[queue_index(stored.id)].make_ready(offset, &stored.publish);
                 }
             }
             BrokerTimer::Flush => self.flush(fx),
-            BrokerTimer::Heartbeat => self.beat(fx),
+            BrokerTimer::Heartbeat => self.send_heartbeats(fx),
             BrokerTimer::Mirror => (),
-            BrokerTimer::Waited(consumer) => self.answer_nothing(consumer, fx),
+            BrokerTimer::Waited(consumer) => self.send_empty(consumer, fx),
         }
     }
 
-    /// Why it does not take this message, whatever room there is: the mark for that.
-    fn refuses(&self, producer: NodeId, publish: &Publish) -> Option<&'static str> {
-        let size_max = self.settings.size_max;
-        if size_max.is_some_and(|most| wire::size(publish) as u64 > most) {
+    /// Returns the mark to emit if the message must be rejected because it is too large or not authorized. Does not
+    /// check queue capacity.
+    fn rejection_mark(&self, producer: NodeId, publish: &Publish) -> Option<&'static str> {
+        let size_max = self.settings.max_message_size;
+        if size_max.is_some_and(|limit| wire::size(publish) as u64 > limit) {
             return Some("message_too_large");
         }
-        (!self.allows(producer, publish)).then_some("publish_forbidden")
+        (!self.is_authorized(producer, publish)).then_some("publish_forbidden")
     }
 
-    /// May it publish this where it wants to? Who asks for a reply has to be allowed to read it.
-    fn allows(&self, producer: NodeId, publish: &Publish) -> bool {
+    /// Returns `true` if `producer` may publish to the message's destination and may read its reply queue, if it has
+    /// one.
+    fn is_authorized(&self, producer: NodeId, publish: &Publish) -> bool {
         let Some(routes) = &self.settings.routes else {
             return true;
         };
-        let direct = routes.direct(publish);
+        let direct = routes.default_exchange_queue(publish);
         let may_write = direct.is_none_or(|queue| {
             let publishers = &self.settings.queues[queue].publishers;
             publishers.is_empty() || publishers.contains(&producer)
@@ -335,35 +363,38 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             let queue = &self.settings.queues[queue];
             queue.requester.is_none() || queue.consumers.contains(&producer)
         });
-        may_read && may_write && routes.allow(producer, publish)
+        may_read && may_write && routes.may_publish(producer, publish)
     }
 
-    /// Whatever has happened: what can be delivered is, what has waited too long is not.
-    fn go_on(&mut self, fx: &mut impl Effects<Self>) {
+    /// Expires messages past their TTL, delivers the rest, and updates the timers and gauges. Runs after every event on
+    /// the primary.
+    fn dispatch(&mut self, fx: &mut impl Effects<Self>) {
         self.expire(fx);
         self.deliver(fx);
-        if let Some((until, _)) = self.next_expiry()
-            && self.awaits_expiry.is_none_or(|awaited| until < awaited)
+        if let Some((expires_at, _)) = self.next_expiry()
+            && self
+                .expiry_timer_at
+                .is_none_or(|awaited| expires_at < awaited)
         {
-            self.awaits_expiry = Some(until);
-            let left = until.since(fx.now());
-            fx.arm(BrokerTimer::Expiry, left);
+            self.expiry_timer_at = Some(expires_at);
+            let remaining = expires_at.since(fx.now());
+            fx.arm(BrokerTimer::Expiry, remaining);
         }
-        if let Some(heartbeat) = self.settings.heartbeat
-            && !self.beats
+        if let Some(heartbeat) = self.settings.heartbeat_interval
+            && !self.heartbeat_armed
             && !self.store.messages.is_empty()
         {
-            self.beats = true;
+            self.heartbeat_armed = true;
             fx.arm(BrokerTimer::Heartbeat, heartbeat);
         }
         let depth = self.depth();
-        if self.told.replace(depth) != Some(depth) {
-            fx.level("depth", depth as u64);
+        if self.reported_depth.replace(depth) != Some(depth) {
+            fx.gauge("depth", depth as u64);
         }
-        if self.limits_bytes() {
-            let bytes = self.queues.iter().map(Waiting::bytes).sum();
-            if self.told_bytes.replace(bytes) != Some(bytes) {
-                fx.level("queue_bytes", bytes);
+        if self.has_byte_limit() {
+            let bytes = self.queues.iter().map(QueueState::bytes).sum();
+            if self.reported_bytes.replace(bytes) != Some(bytes) {
+                fx.gauge("queue_bytes", bytes);
             }
         }
     }

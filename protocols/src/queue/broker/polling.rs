@@ -1,65 +1,65 @@
-//! Consumers that ask for messages, instead of being sent them, and consumers that may not read.
+//! Polling consumers, which pull messages from the broker, and the rejection of consumers without read permission.
 //!
-//! Source: `ReceiveMessage` of Amazon SQS, with its short and its long polling; `basic.get` of AMQP 0-9-1. Cost: 2 messages a question, also
-//! if there is nothing.
+//! Source: short and long polling with Amazon SQS's `ReceiveMessage`; `basic.get` in AMQP 0-9-1. Cost: 2 messages per
+//! poll, even if the queue is empty.
 
 use alloc::vec::Vec;
 
 use sim_core::kernel::prelude::*;
 
-use super::super::message::Delivering;
+use super::super::message::ConsumerMessage;
 use super::{Broker, BrokerTimer};
 
 impl<Q: AtLeast<FairLoss>> Broker<Q> {
-    /// A consumer has nothing to do. It gets a message if there is one, or when one comes while it waits.
-    pub(super) fn on_question(
-        &mut self,
-        from: NodeId,
-        question: (u32, u32),
-        fx: &mut impl Effects<Self>,
-    ) {
-        let Some(wait) = self.settings.polls else {
+    /// Handles a poll from an idle consumer. Delivers a message immediately if one is ready, and otherwise waits up to
+    /// `poll_wait` for one.
+    pub(super) fn on_poll(&mut self, from: NodeId, poll: (u32, u32), fx: &mut impl Effects<Self>) {
+        let Some(wait) = self.settings.poll_wait else {
             return fx.mark("broker_message_refused");
         };
-        let Some(window) = self.consumer(from) else {
-            return self.refuse(from, fx);
+        let Some(state) = self.consumer(from) else {
+            return self.deny_read(from, fx);
         };
-        // The network may bring a question twice, or too late.
-        if window.question >= Some(question) {
+        // Ignore duplicate and stale polls.
+        if state.last_poll >= Some(poll) {
             return;
         }
-        window.question = Some(question);
-        window.asks = true;
+        state.last_poll = Some(poll);
+        state.poll_pending = true;
         self.expire(fx);
         self.deliver(fx);
-        if self.consumer(from).is_some_and(|window| window.asks) {
+        if self.consumer(from).is_some_and(|state| state.poll_pending) {
             match wait {
-                Span::ZERO => self.answer_nothing(from, fx),
+                SimDuration::ZERO => self.send_empty(from, fx),
                 wait => fx.arm(BrokerTimer::Waited(from), wait),
             }
         }
     }
 
-    /// There was no message for who has asked.
-    pub(super) fn answer_nothing(&mut self, consumer: NodeId, fx: &mut impl Effects<Self>) {
-        if let Some(window) = self.consumer(consumer)
-            && core::mem::take(&mut window.asks)
+    /// Completes a consumer's pending poll with an empty response.
+    pub(super) fn send_empty(&mut self, consumer: NodeId, fx: &mut impl Effects<Self>) {
+        if let Some(state) = self.consumer(consumer)
+            && core::mem::take(&mut state.poll_pending)
         {
-            fx.send(consumer, Either::Right(Delivering::Empty));
+            fx.send(consumer, Either::Right(ConsumerMessage::Empty));
         }
     }
 
-    /// Consumers that are sent messages do not ask: who may not read hears it at once.
-    pub(super) fn refuse_readers(&mut self, fx: &mut impl Effects<Self>) {
+    /// Notifies the consumers that lack read permission. Push consumers never poll, so the broker cannot wait for a
+    /// request to reject.
+    pub(super) fn notify_denied_consumers(&mut self, fx: &mut impl Effects<Self>) {
         let queues = self.settings.queues.iter();
-        let refused: Vec<NodeId> = queues.flat_map(|queue| &queue.refused).copied().collect();
-        for consumer in refused {
-            self.refuse(consumer, fx);
+        let denied: Vec<NodeId> = queues
+            .flat_map(|queue| &queue.denied_consumers)
+            .copied()
+            .collect();
+        for consumer in denied {
+            self.deny_read(consumer, fx);
         }
     }
 
-    fn refuse(&self, consumer: NodeId, fx: &mut impl Effects<Self>) {
+    fn deny_read(&self, consumer: NodeId, fx: &mut impl Effects<Self>) {
         fx.mark("read_forbidden");
-        fx.send(consumer, Either::Right(Delivering::Forbidden));
+        fx.send(consumer, Either::Right(ConsumerMessage::Forbidden));
     }
 }

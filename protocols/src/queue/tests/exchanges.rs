@@ -1,11 +1,12 @@
-//! A broker with several queues.
+//! Tests for a broker with exchanges and several queues.
 
 use super::*;
 
-/// Queues a, b and c with a consumer each but the last, which is node 1 and node 2; the exchange x passes all to a and b.
+/// Returns settings with three queues: `a` (consumed by node 1), `b` (consumed by node 2) and `c` (no consumer). The
+/// fanout exchange `x` is bound to `a` and `b`. `dead_letters` is the dead-letter target of `a`.
 fn with_exchange(dead_letters: Option<&str>) -> BrokerSettings {
     let queue = |consumer: &[u32], dead_letters: Option<&str>| QueueSettings {
-        dead_letters: dead_letters.map(Text::from),
+        dead_letter_target: dead_letters.map(Text::from),
         ..one_queue(consumer, None).remove(0)
     };
     let binding = |destination: &str| Binding {
@@ -13,7 +14,7 @@ fn with_exchange(dead_letters: Option<&str>) -> BrokerSettings {
         destination: destination.into(),
         key: "".into(),
         headers: vec![],
-        matching: Match::All,
+        header_match: HeaderMatch::All,
         weight: 1,
     };
     BrokerSettings {
@@ -22,139 +23,171 @@ fn with_exchange(dead_letters: Option<&str>) -> BrokerSettings {
             queue(&[2], None),
             queue(&[], None),
         ],
-        routes: Some(Routes {
+        routes: Some(RoutingTable {
             queues: ["a", "b", "c"].map(Text::from).to_vec(),
             exchanges: vec![Exchange {
                 name: "x".into(),
-                of_type: ExchangeType::Fanout,
+                exchange_type: ExchangeType::Fanout,
                 alternate: None,
                 publishers: vec![],
             }],
             bindings: vec![binding("a"), binding("b")],
         }),
-        attempts: Some(1),
+        max_attempts: Some(1),
         ..settings()
     }
 }
 
 fn to_exchange(name: &str, mandatory: bool) -> Publish {
     let exchange = Text::from(name);
-    let properties = Properties {
+    let properties = MessageProperties {
         exchange,
         mandatory,
-        ..Properties::default()
+        ..MessageProperties::default()
     };
-    with("nobody", properties)
+    publish_with("nobody", properties)
 }
 
 fn routed(effects: &[Effect<B>]) -> Vec<(MessageId, Vec<u8>)> {
     let routed = |effect: &Effect<B>| match effect {
-        Effect::Indicate(Progress::Routed { id, queues }) => Some((*id, queues.clone())),
+        Effect::Indicate(MessageEvent::Routed { id, queues }) => Some((*id, queues.clone())),
         _ => None,
     };
     effects.iter().filter_map(routed).collect()
 }
 
 #[test]
-fn each_queue_has_a_copy_of_its_own() {
-    let mut rig = broker(with_exchange(None));
-    let effects = takes(&mut rig, 0, to_exchange("x", false));
+fn each_bound_queue_gets_a_copy() {
+    let mut harness = broker(with_exchange(None));
+    let effects = receive_publish(&mut harness, 0, to_exchange("x", false));
     assert_eq!(routed(&effects), [(id(0), vec![1, 2])]);
-    assert_eq!(answer(&effects), Some(Answer::Accepted));
+    assert_eq!(confirm_status(&effects), Some(ConfirmStatus::Accepted));
     assert_eq!(delivered(&effects), [(1, 0, 1), (2, 0, 1)]);
-    let again = takes(&mut rig, 0, to_exchange("x", false));
-    assert_eq!((again.len(), answer(&again)), (1, Some(Answer::Accepted)));
-    let (place, id) = (0, id(0).in_queue(1));
-    hears(&mut rig, 1, Either::Right(Delivering::Ack { place, id }));
-    assert_eq!(rig.layer.depth(), 1, "the other one is not done");
+    let again = receive_publish(&mut harness, 0, to_exchange("x", false));
+    assert_eq!(
+        (again.len(), confirm_status(&again)),
+        (1, Some(ConfirmStatus::Accepted))
+    );
+    let (offset, id) = (0, id(0).in_queue(1));
+    receive(
+        &mut harness,
+        1,
+        Either::Right(ConsumerMessage::Ack { offset, id }),
+    );
+    assert_eq!(
+        harness.layer.depth(),
+        1,
+        "the other copy is not acknowledged"
+    );
 }
 
 #[test]
-fn what_no_queue_is_bound_for_is_gone_or_refused() {
-    let mut rig = broker(with_exchange(None));
-    let of = |publish| answer(&takes(&mut broker(with_exchange(None)), 0, publish));
-    assert_eq!(of(publish("nobody")), Some(Answer::Accepted));
-    assert_eq!(of(to_exchange("", true)), Some(Answer::Refused));
-    assert_eq!(of(to_exchange("y", false)), Some(Answer::Refused));
-    takes(&mut rig, 0, publish("nobody"));
-    assert_eq!(rig.layer.depth(), 0);
+fn unroutable_message_is_dropped_or_rejected() {
+    let mut harness = broker(with_exchange(None));
+    let of = |publish| {
+        confirm_status(&receive_publish(
+            &mut broker(with_exchange(None)),
+            0,
+            publish,
+        ))
+    };
+    assert_eq!(of(publish("nobody")), Some(ConfirmStatus::Accepted));
+    assert_eq!(of(to_exchange("", true)), Some(ConfirmStatus::Refused));
+    assert_eq!(of(to_exchange("y", false)), Some(ConfirmStatus::Refused));
+    receive_publish(&mut harness, 0, publish("nobody"));
+    assert_eq!(harness.layer.depth(), 0);
 }
 
 #[test]
-fn a_request_for_a_reply_that_another_reads_is_refused() {
+fn request_with_another_producers_reply_queue_is_rejected() {
     let mut settings = with_exchange(None);
     settings.queues[2] = QueueSettings {
         requester: Some(NodeId(4)),
         ..one_queue(&[4], None).remove(0)
     };
-    let properties = Properties {
+    let properties = MessageProperties {
         reply_to: Text::from("c"),
-        ..Properties::default()
+        ..MessageProperties::default()
     };
-    let effects = takes(&mut broker(settings), 0, with("a", properties));
-    assert_eq!(answer(&effects), Some(Answer::Refused));
+    let effects = receive_publish(&mut broker(settings), 0, publish_with("a", properties));
+    assert_eq!(confirm_status(&effects), Some(ConfirmStatus::Refused));
 }
 
-/// A queue that somebody reads owes the message from then on. In one that nobody reads it is a dead letter.
+/// If the target queue has a consumer, the message is routed there and delivered. Otherwise it is reported as
+/// dead-lettered.
 #[test]
-fn what_leaves_a_queue_unprocessed_goes_where_the_queue_says() {
+fn dead_letters_go_to_the_configured_target() {
     let fails = |to| {
-        let mut rig = broker(with_exchange(Some(to)));
-        takes(&mut rig, 0, publish("a"));
-        let (place, id) = (0, id(0).in_queue(1));
-        let effects = hears(&mut rig, 1, Either::Right(Delivering::Nack { place, id }));
-        assert_eq!(rig.layer.depth(), 1);
-        (routed(&effects), delivered(&effects), ends(&effects))
+        let mut harness = broker(with_exchange(Some(to)));
+        receive_publish(&mut harness, 0, publish("a"));
+        let (offset, id) = (0, id(0).in_queue(1));
+        let effects = receive(
+            &mut harness,
+            1,
+            Either::Right(ConsumerMessage::Nack { offset, id }),
+        );
+        assert_eq!(harness.layer.depth(), 1);
+        (routed(&effects), delivered(&effects), removals(&effects))
     };
     let moved = vec![(id(0).in_queue(1), vec![2])];
     assert_eq!(fails("b"), (moved, vec![(2, 0, 1)], vec![]));
-    assert_eq!(fails("c"), (vec![], vec![], vec![(0, End::DeadLettered)]));
+    assert_eq!(
+        fails("c"),
+        (vec![], vec![], vec![(0, RemovalReason::DeadLettered)])
+    );
 }
 
 #[test]
-fn a_replay_brings_dead_letters_back_to_their_queue() {
-    let mut rig = broker(with_exchange(Some("c")));
-    takes(&mut rig, 0, publish("a"));
-    let (place, id) = (0, id(0).in_queue(1));
-    hears(&mut rig, 1, Either::Right(Delivering::Nack { place, id }));
+fn replay_returns_dead_letters_to_source_queue() {
+    let mut harness = broker(with_exchange(Some("c")));
+    receive_publish(&mut harness, 0, publish("a"));
+    let (offset, id) = (0, id(0).in_queue(1));
+    receive(
+        &mut harness,
+        1,
+        Either::Right(ConsumerMessage::Nack { offset, id }),
+    );
     let mut replayed = || {
-        let (id, replay) = (super::id(1), Replay::to_all(0));
-        let replay = Either::Left(Handover::Replay { id, replay });
-        delivered(&hears(&mut rig, PRODUCER.0, replay))
+        let (id, replay) = (super::id(1), Replay::for_all_groups(0));
+        let replay = Either::Left(ProducerMessage::Replay { id, replay });
+        delivered(&receive(&mut harness, PRODUCER.0, replay))
     };
     assert_eq!(replayed(), [(1, 0, 1)]);
-    assert_eq!(replayed(), [], "a copy");
+    assert_eq!(replayed(), [], "a duplicate replay request is ignored");
 }
 
-/// The reply is there in the same write in which the request is gone, and has its name.
+/// One atomic write removes the request and enqueues the reply, which reuses the request's ID.
 #[test]
-fn a_request_that_is_done_leaves_a_reply() {
+fn acknowledged_request_enqueues_a_reply() {
     let mut settings = with_exchange(None);
     settings.queues[2] = QueueSettings {
         requester: Some(PRODUCER),
         ..one_queue(&[PRODUCER.0], None).remove(0)
     };
-    let mut rig = broker(settings);
+    let mut harness = broker(settings);
     let reply_to = Text::from("c");
-    let properties = Properties {
+    let properties = MessageProperties {
         reply_to,
-        ..Properties::default()
+        ..MessageProperties::default()
     };
-    takes(&mut rig, 0, with("a", properties));
-    let (place, request) = (0, id(0).in_queue(1));
-    let ack = Delivering::Ack { place, id: request };
-    let done = hears(&mut rig, 1, Either::Right(ack));
+    receive_publish(&mut harness, 0, publish_with("a", properties));
+    let (offset, request) = (0, id(0).in_queue(1));
+    let ack = ConsumerMessage::Ack {
+        offset,
+        id: request,
+    };
+    let done = receive(&mut harness, 1, Either::Right(ack));
     let queues = vec![(3, None)];
-    let written = Effect::Persist(Change::PassedOn { place, queues });
+    let written = Effect::Persist(QueueChange::PassedOn { offset, queues });
     assert!(done.contains(&written));
-    let (place, id) = (1, id(0).in_queue(3));
-    let msg = Either::Left(Handover::Reply { place, id });
+    let (offset, id) = (1, id(0).in_queue(3));
+    let msg = Either::Left(ProducerMessage::Reply { offset, id });
     let to = Group::One(PRODUCER);
     assert!(done.contains(&Effect::Request(Transmit { to, msg })));
-    hears(
-        &mut rig,
+    receive(
+        &mut harness,
         PRODUCER.0,
-        Either::Left(Handover::Taken { place, id }),
+        Either::Left(ProducerMessage::Taken { offset, id }),
     );
-    assert_eq!(rig.layer.depth(), 0);
+    assert_eq!(harness.layer.depth(), 0);
 }

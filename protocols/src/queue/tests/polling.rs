@@ -1,121 +1,143 @@
-//! Consumers that ask for messages.
+//! Tests for polling consumers.
 
 use super::super::consumer::ConsumerTimer::Ask;
 use super::*;
 
-const WAIT: Span = Span::from_secs(1);
+const WAIT: SimDuration = SimDuration::from_secs(1);
 
-fn polled(wait: Span) -> Rig<B> {
+fn polling_broker(wait: SimDuration) -> TestHarness<B> {
     broker(BrokerSettings {
-        polls: Some(wait),
+        poll_wait: Some(wait),
         ..settings()
     })
 }
 
-fn asks(rig: &mut Rig<B>, from: u32, number: u32) -> Vec<Effect<B>> {
-    hears(
-        rig,
+fn receive_poll(harness: &mut TestHarness<B>, from: u32, number: u32) -> Vec<Effect<B>> {
+    receive(
+        harness,
         from,
-        Either::Right(Delivering::Ask { life: 0, number }),
+        Either::Right(ConsumerMessage::Ask {
+            incarnation: 0,
+            number,
+        }),
     )
 }
 
-fn says(to: u32, msg: Delivering) -> Effect<B> {
+fn send_effect(to: u32, msg: ConsumerMessage) -> Effect<B> {
     let (to, msg) = (Group::One(NodeId(to)), Either::Right(msg));
     Effect::Request(Transmit { to, msg })
 }
 
 #[test]
-fn who_asks_gets_one_message_or_hears_that_there_is_none() {
-    let mut rig = polled(Span::ZERO);
-    assert_eq!(asks(&mut rig, 1, 0), [says(1, Delivering::Empty)]);
+fn short_poll_returns_one_message_or_empty() {
+    let mut harness = polling_broker(SimDuration::ZERO);
+    assert_eq!(
+        receive_poll(&mut harness, 1, 0),
+        [send_effect(1, ConsumerMessage::Empty)]
+    );
     for number in 0..2 {
-        let taken = takes(&mut rig, number, publish(""));
-        assert_eq!(delivered(&taken), [], "nobody asks");
+        let published = receive_publish(&mut harness, number, publish(""));
+        assert_eq!(delivered(&published), [], "no consumer is polling");
     }
-    assert_eq!(delivered(&asks(&mut rig, 1, 1)), [(1, 0, 1)]);
-    assert_eq!(asks(&mut rig, 1, 1), [], "a copy");
-    assert_eq!(delivered(&asks(&mut rig, 1, 2)), [(1, 1, 1)]);
+    assert_eq!(delivered(&receive_poll(&mut harness, 1, 1)), [(1, 0, 1)]);
+    assert_eq!(
+        receive_poll(&mut harness, 1, 1),
+        [],
+        "a duplicate poll is ignored"
+    );
+    assert_eq!(delivered(&receive_poll(&mut harness, 1, 2)), [(1, 1, 1)]);
 }
 
 #[test]
-fn a_broker_can_wait_before_it_answers() {
-    let mut rig = polled(WAIT);
+fn long_poll_waits_for_a_message() {
+    let mut harness = polling_broker(WAIT);
     let waited = BrokerTimer::Waited(NodeId(2));
-    assert_eq!(asks(&mut rig, 2, 0), [Effect::Arm(waited, WAIT)]);
-    let taken = takes(&mut rig, 0, publish(""));
-    assert_eq!(delivered(&taken), [(2, 0, 1)]);
-    assert!(taken.contains(&Effect::Disarm(waited)));
-    assert_eq!(asks(&mut rig, 2, 1), [Effect::Arm(waited, WAIT)]);
-    let nothing = rig.timer(waited).effects();
-    assert_eq!(nothing, [says(2, Delivering::Empty)]);
+    assert_eq!(
+        receive_poll(&mut harness, 2, 0),
+        [Effect::Arm(waited, WAIT)]
+    );
+    let published = receive_publish(&mut harness, 0, publish(""));
+    assert_eq!(delivered(&published), [(2, 0, 1)]);
+    assert!(published.contains(&Effect::Disarm(waited)));
+    assert_eq!(
+        receive_poll(&mut harness, 2, 1),
+        [Effect::Arm(waited, WAIT)]
+    );
+    let empty = harness.timer(waited).effects();
+    assert_eq!(empty, [send_effect(2, ConsumerMessage::Empty)]);
 }
 
 #[test]
-fn who_may_not_read_hears_it_and_asks_no_more() {
+fn denied_consumer_stops_polling() {
     let mut queues = one_queue(&[1], None);
-    queues[0].refused = vec![NodeId(2)];
-    let mut rig = broker(BrokerSettings {
+    queues[0].denied_consumers = vec![NodeId(2)];
+    let mut harness = broker(BrokerSettings {
         queues,
-        polls: Some(WAIT),
+        poll_wait: Some(WAIT),
         ..settings()
     });
-    let refused = [says(2, Delivering::Forbidden)];
-    assert_eq!(asks(&mut rig, 2, 0), refused);
-    let mut rig = Rig::new(asking());
-    rig.boot().effects();
-    let forbidden = hears_consumer(&mut rig, Delivering::Forbidden);
+    let refused = [send_effect(2, ConsumerMessage::Forbidden)];
+    assert_eq!(receive_poll(&mut harness, 2, 0), refused);
+    let mut harness = TestHarness::new(polling_consumer());
+    harness.boot().effects();
+    let forbidden = receive_from_broker(&mut harness, ConsumerMessage::Forbidden);
     assert_eq!(forbidden, [Effect::Disarm(Ask)]);
 }
 
-const POLLING: Polling = Polling {
-    every: Span::from_millis(100),
-    retry: Span::from_secs(2),
+const POLLING: PollSettings = PollSettings {
+    interval: SimDuration::from_millis(100),
+    retry_interval: SimDuration::from_secs(2),
 };
 
-fn asking() -> C {
+fn polling_consumer() -> C {
     Consumer::new(ConsumerSettings {
         broker: NodeId(0),
         mirror: None,
         receipts: false,
-        acknowledge: Acknowledge::AfterProcessing,
+        ack_mode: AckMode::AfterProcessing,
         prefetch: None,
-        work: Delay::Fixed(WORK).sampler().ok(),
-        failure: Probability::NEVER,
+        processing_time: Delay::Fixed(PROCESSING_TIME).sampler().ok(),
+        failure_probability: Probability::NEVER,
         inbox: false,
-        unknown: None,
-        events: Events::Fat,
+        unknown_version: None,
+        events: EventStyle::Fat,
         polling: Some(POLLING),
-        fields: FieldUse::default(),
+        fields: FieldPolicy::default(),
     })
 }
 
-fn hears_consumer(rig: &mut Rig<C>, msg: Delivering) -> Vec<Effect<C>> {
+fn receive_from_broker(harness: &mut TestHarness<C>, msg: ConsumerMessage) -> Vec<Effect<C>> {
     let (from, msg) = (NodeId(0), Either::Right(msg));
-    rig.indication(Arrival { from, msg }).effects()
+    harness.indication(Arrival { from, msg }).effects()
 }
 
-fn question(number: u32) -> [Effect<C>; 2] {
-    let msg = Either::Right(Delivering::Ask { life: 0, number });
+fn poll_effects(number: u32) -> [Effect<C>; 2] {
+    let msg = Either::Right(ConsumerMessage::Ask {
+        incarnation: 0,
+        number,
+    });
     let to = Group::One(NodeId(0));
     [
         Effect::Request(Transmit { to, msg }),
-        Effect::Arm(Ask, POLLING.retry),
+        Effect::Arm(Ask, POLLING.retry_interval),
     ]
 }
 
 #[test]
-fn a_consumer_asks_when_it_has_nothing_to_do() {
-    let mut rig = Rig::new(asking());
-    let booted = rig.boot().choices(&[20_000]).effects();
-    assert_eq!(booted, question(0));
-    let nothing = hears_consumer(&mut rig, Delivering::Empty);
-    assert_eq!(nothing, [Effect::Arm(Ask, POLLING.every)]);
-    assert_eq!(rig.timer(Ask).effects(), question(1));
-    let begun = rig.indication(deliver(0, 0, 7)).effects();
-    let work = Effect::Arm(Worked(id(7)), WORK);
+fn consumer_polls_when_idle() {
+    let mut harness = TestHarness::new(polling_consumer());
+    let booted = harness.boot().choices(&[20_000]).effects();
+    assert_eq!(booted, poll_effects(0));
+    let empty = receive_from_broker(&mut harness, ConsumerMessage::Empty);
+    assert_eq!(empty, [Effect::Arm(Ask, POLLING.interval)]);
+    assert_eq!(harness.timer(Ask).effects(), poll_effects(1));
+    let begun = harness.indication(deliver(0, 0, 7)).effects();
+    let work = Effect::Arm(Worked(id(7)), PROCESSING_TIME);
     assert_eq!(begun, [Effect::Disarm(Ask), work]);
-    let done = rig.wait(WORK).timer(Worked(id(7))).effects();
-    assert_eq!(done[..2], [processed(7), acks(7)]);
-    assert_eq!(done[2..], question(2));
+    let done = harness
+        .advance(PROCESSING_TIME)
+        .timer(Worked(id(7)))
+        .effects();
+    assert_eq!(done[..2], [processed(7), ack_effect(7)]);
+    assert_eq!(done[2..], poll_effects(2));
 }

@@ -1,144 +1,150 @@
-//! A server in front of others: what it asks them, and what it makes of their answers.
+//! Proxying: forwards calls to backends and merges their results.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use abstractions::rpc::{Key, Outcome, Service};
+use abstractions::rpc::{CallOutcome, IdempotencyKey, Service};
 use sim_core::kernel::prelude::*;
 
 use super::Server;
-use crate::rpc::caller::{Caller, Ended, NewCall};
-use crate::rpc::message::Answer;
-use crate::rpc::policy::Policy;
+use crate::rpc::caller::{Caller, CompletedCall, NewCall};
+use crate::rpc::message::CallResult;
+use crate::rpc::policy::CallPolicy;
 
-/// How a server asks its backends.
+/// The way in which a proxy distributes a call among its backends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum FanOut {
-    /// One of them, for the whole call.
+    /// One backend handles the whole call.
     One,
-    /// All of them at once.
+    /// The proxy calls all backends concurrently.
     Parallel,
-    /// All of them, one after the other.
+    /// The proxy calls all backends, one at a time.
     Sequential,
 }
 
-/// The servers that another server asks, and how it asks them.
+/// The backends of a proxy and the settings for calling them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Backends {
-    /// The servers.
+    /// Backend nodes.
     pub servers: Vec<NodeId>,
-    /// How they are asked.
-    pub fan: FanOut,
-    /// What is done when they do not answer.
-    pub policy: Policy,
+    /// Distribution of each call among the backends.
+    pub fan_out: FanOut,
+    /// Policy for calls to the backends.
+    pub policy: CallPolicy,
 }
 
-/// What a server needs to ask its backends.
+/// The state of a server's backend calls.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Proxy<S: Service> {
-    pub(super) fan: FanOut,
+    pub(super) fan_out: FanOut,
     pub(super) caller: Caller<S>,
-    /// For which job a call is made.
+    /// The job number of each backend call, by call number.
     pub(super) jobs: BTreeMap<u32, u32>,
 }
 
 impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
-    /// Asks the next backend, or all of them.
-    pub(super) fn ask(&mut self, number: u32, fx: &mut impl Effects<Self>) {
+    /// Calls the next backend, or all backends if the fan-out is parallel.
+    pub(super) fn call_backends(&mut self, number: u32, fx: &mut impl Effects<Self>) {
         let Some(proxy) = &self.proxy else {
             return;
         };
         let all = proxy.caller.servers().to_vec();
-        let turns: Vec<(u32, Option<NodeId>)> = match proxy.fan {
+        let targets: Vec<(u32, Option<NodeId>)> = match proxy.fan_out {
             FanOut::One => alloc::vec![(0, None)],
             _ => (0..).zip(all.iter().copied().map(Some)).collect(),
         };
-        let count = u32::try_from(turns.len()).unwrap_or(u32::MAX);
-        let at_once = if proxy.fan == FanOut::Sequential {
+        let count = u32::try_from(targets.len()).unwrap_or(u32::MAX);
+        let concurrency = if proxy.fan_out == FanOut::Sequential {
             1
         } else {
-            turns.len()
+            targets.len()
         };
-        let begun = self.workers.job(number).map_or(0, |job| job.asked as usize);
-        for (part, by) in turns.into_iter().skip(begun).take(at_once) {
+        let started = self
+            .workers
+            .job(number)
+            .map_or(0, |job| job.backend_calls as usize);
+        for (part, target) in targets.into_iter().skip(started).take(concurrency) {
             let Some(job) = self.workers.job(number) else {
                 return;
             };
-            job.asked += 1;
+            job.backend_calls += 1;
             let (job, proxy) = (job.clone(), self.proxy.as_mut());
             let Some(proxy) = proxy else {
                 return;
             };
             let call = NewCall {
-                key: Key {
+                key: IdempotencyKey {
                     part: job.key.part.wrapping_mul(count).wrapping_add(part),
                     ..job.key
                 },
                 request: job.request,
-                by,
-                until: proxy.caller.until(job.until, fx),
-                done_below: Some(job.done_below),
+                target,
+                deadline: proxy.caller.effective_deadline(job.deadline, fx),
+                first_incomplete: Some(job.first_incomplete),
             };
-            proxy.jobs.insert(proxy.caller.next(), number);
-            let ended = proxy.caller.call(call, fx);
-            self.on_ended(ended, fx);
+            proxy.jobs.insert(proxy.caller.next_call_number(), number);
+            let completed = proxy.caller.call(call, fx);
+            self.on_backend_completed(completed, fx);
         }
     }
 
-    /// A backend has answered, or the proxy no longer waits for it.
-    pub(super) fn on_ended(
+    /// Handles a backend call that completed, with or without a reply.
+    pub(super) fn on_backend_completed(
         &mut self,
-        ended: Option<Ended<S::Request, S::Reply>>,
+        completed: Option<CompletedCall<S::Request, S::Reply>>,
         fx: &mut impl Effects<Self>,
     ) {
-        let (Some(ended), Some(proxy)) = (ended, &mut self.proxy) else {
+        let (Some(completed), Some(proxy)) = (completed, &mut self.proxy) else {
             return;
         };
-        let asked = match proxy.fan {
+        let expected_replies = match proxy.fan_out {
             FanOut::One => 1,
             _ => u32::try_from(proxy.caller.servers().len()).unwrap_or(u32::MAX),
         };
-        let (fan, number) = (proxy.fan, proxy.jobs.remove(&ended.number));
+        let (fan_out, number) = (proxy.fan_out, proxy.jobs.remove(&completed.number));
         let Some((number, job)) =
             number.and_then(|number| Some((number, self.workers.job(number)?)))
         else {
             return;
         };
-        let answer = match ended.outcome {
-            Outcome::Success(reply) => Answer::Done(reply),
-            Outcome::Refused | Outcome::Failed(_) => Answer::Refused,
-            Outcome::Expired => Answer::Expired,
-            Outcome::Unknown => Answer::Unknown,
+        let result = match completed.outcome {
+            CallOutcome::Success(reply) => CallResult::Done(reply),
+            CallOutcome::Refused | CallOutcome::Failed(_) => CallResult::Refused,
+            CallOutcome::Expired => CallResult::Expired,
+            CallOutcome::Unknown => CallResult::Unknown,
         };
-        let is_done = matches!(answer, Answer::Done(_));
-        job.answered += 1;
-        let answer = (ended.key.part, answer);
-        job.answer = Some(match job.answer.take() {
-            Some(before) => together(before, answer),
-            None => answer,
+        let is_done = matches!(result, CallResult::Done(_));
+        job.backend_replies += 1;
+        let result = (completed.key.part, result);
+        job.result = Some(match job.result.take() {
+            Some(merged) => merge_results(merged, result),
+            None => result,
         });
-        if job.answered == asked || (fan == FanOut::Sequential && !is_done) {
-            let answer = job.answer.take();
-            self.end(number, answer.map(|(_, answer)| answer), fx);
-        } else if fan == FanOut::Sequential {
-            self.ask(number, fx);
+        if job.backend_replies == expected_replies || (fan_out == FanOut::Sequential && !is_done) {
+            let result = job.result.take();
+            self.finish_job(number, result.map(|(_, result)| result), fx);
+        } else if fan_out == FanOut::Sequential {
+            self.call_backends(number, fx);
         }
     }
 }
 
-/// What can be said of two parts of one call: the reply of the first part if both were carried out, refused only if neither
-/// was.
-fn together<R>(one: (u32, Answer<R>), other: (u32, Answer<R>)) -> (u32, Answer<R>) {
+/// Merges the results of two parts of a call. If both were executed, the merged result is the reply of the
+/// lower-numbered part. The call counts as rejected only if both parts were rejected.
+fn merge_results<R>(
+    one: (u32, CallResult<R>),
+    other: (u32, CallResult<R>),
+) -> (u32, CallResult<R>) {
     let (one, other) = if one.0 <= other.0 {
         (one, other)
     } else {
         (other, one)
     };
-    let answer = match (one.1, other.1) {
-        (Answer::Done(reply), Answer::Done(_)) => Answer::Done(reply),
-        (Answer::Refused, Answer::Refused) => Answer::Refused,
-        (Answer::Expired, _) | (_, Answer::Expired) => Answer::Expired,
-        _ => Answer::Unknown,
+    let result = match (one.1, other.1) {
+        (CallResult::Done(reply), CallResult::Done(_)) => CallResult::Done(reply),
+        (CallResult::Refused, CallResult::Refused) => CallResult::Refused,
+        (CallResult::Expired, _) | (_, CallResult::Expired) => CallResult::Expired,
+        _ => CallResult::Unknown,
     };
-    (one.0, answer)
+    (one.0, result)
 }

@@ -1,143 +1,147 @@
-//! Expectations: one-line sentences that a run is judged by.
+//! Assertions: one-line conditions that are checked against a run.
 //!
 //! ```text
 //! always P          eventually P within T          sometimes P          METRIC op EXPR
 //! METRIC after T op EXPR          METRIC between T and T op EXPR          recovery(METRIC op EXPR) op T
 //! ```
 //!
-//! each with ` where EXPR` at its end, if it is not always asked. This is what they say; how they are read stands in `sentence.rs`,
-//! what they say of metrics in `metric.rs`, and what they may name in `vocabulary.rs`.
+//! Any assertion may end with `where EXPR`, which enables it only if the condition is true.
+//!
+//! This module defines the parsed form. `parser.rs` parses assertions, `metric.rs` parses those about metrics, and
+//! `vocabulary.rs` resolves the names in them.
 
 mod metric;
-mod sentence;
+mod parser;
 mod vocabulary;
 
-use super::entry::{MetricAbout, Samples};
-use crate::reader::place::Place;
+use super::entry::{MetricInfo, MetricKind};
+use crate::reader::source_span::SourceSpan;
 use crate::reader::words::{shown, similar};
-use crate::stage::Whom;
-use sim_core::kernel::time::Span;
+use crate::stage::NodeScope;
+use sim_core::kernel::time::SimDuration;
 use std::fmt;
 
-pub(super) use sentence::read;
-pub(super) use vocabulary::Vocabulary;
+pub(super) use parser::read;
+pub(super) use vocabulary::AssertionVocabulary;
 
-/// One sentence of `expect`, or of `--expect`.
+/// One assertion from `expect` or `--expect`.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Expectation {
-    /// Where it is written.
-    pub place: Place,
-    /// As it is written, without the `where`.
+pub struct Assertion {
+    /// The source location of the assertion.
+    pub span: SourceSpan,
+    /// The source text, without the `where` clause.
     pub text: String,
-    /// What it says.
-    pub sentence: Sentence,
-    /// Of which nodes it is asked.
-    pub whom: Whom,
-    /// What stands after `where`, and whether it is so; a sentence whose `where` is false is not asked.
+    /// The parsed assertion.
+    pub kind: AssertionKind,
+    /// The nodes that the assertion applies to.
+    pub scope: NodeScope,
+    /// The text and value of the `where` condition. The assertion is skipped if the value is false.
     pub condition: Option<(String, bool)>,
 }
 
-impl Expectation {
-    /// False if its `where` is false.
+impl Assertion {
+    /// Returns true unless the `where` condition is false.
     #[must_use]
-    pub fn is_asked(&self) -> bool {
+    pub fn is_enabled(&self) -> bool {
         self.condition.as_ref().is_none_or(|(_, holds)| *holds)
     }
 }
 
-/// What an expectation says.
+/// The kind of an assertion, with its operands.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Sentence {
-    /// Safety: judged after every event.
+pub enum AssertionKind {
+    /// A safety property, checked after every event.
     Always {
-        /// A property.
+        /// The property name.
         property: String,
     },
-    /// Liveness.
+    /// A liveness property with a deadline.
     Eventually {
-        /// A property.
+        /// The property name.
         property: String,
-        /// How long after it was owed.
-        within: Span,
+        /// The deadline, measured from the event that creates the obligation.
+        within: SimDuration,
     },
     /// A property or a mark that must be reached.
     Sometimes {
-        /// Its name.
+        /// The name of the property or mark.
         goal: String,
     },
-    /// A metric of a run, or of a part of it.
+    /// A bound on a metric over the whole run or a time window.
     Metric {
-        /// The quantity.
-        term: Term,
-        /// Of which part.
+        /// The metric to compare.
+        term: MetricExpr,
+        /// The part of the run to measure.
         window: TimeWindow,
-        /// How it compares.
+        /// The comparison operator.
         comparison: Comparison,
-        /// With what.
-        bound: Bound,
-        /// The bound as it is written, for the report.
+        /// The threshold.
+        bound: Threshold,
+        /// The source text of the threshold, for the report.
         bound_text: String,
     },
-    /// How long after the last trouble a metric was good again, for good.
+    /// A bound on the recovery time: the time from the last fault until a metric permanently meets a condition.
     Recovery {
-        /// The quantity.
-        term: Term,
-        /// How it compares when it is good.
+        /// The metric to compare.
+        term: MetricExpr,
+        /// The comparison that holds once the metric has recovered.
         comparison: Comparison,
-        /// With what.
-        bound: Bound,
-        /// Within so long.
-        within: Span,
+        /// The threshold.
+        bound: Threshold,
+        /// The maximum recovery time.
+        within: SimDuration,
     },
 }
 
-impl Sentence {
-    /// The metric that it is about, if it is about one.
+impl AssertionKind {
+    /// Returns the name of the metric, if the assertion is about one.
     #[must_use]
     pub fn metric(&self) -> Option<&str> {
         match self {
-            Sentence::Metric { term, .. } | Sentence::Recovery { term, .. } => Some(&term.metric),
+            AssertionKind::Metric { term, .. } | AssertionKind::Recovery { term, .. } => {
+                Some(&term.metric)
+            }
             _ => None,
         }
     }
 }
 
-/// A figure, as a sentence names it: `messages`, `messages(Ack)`, `p99(call_latency)`.
+/// A metric expression, such as `messages`, `messages(Ack)` or `p99(call_latency)`.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Term {
-    /// What to take of the metric's samples: `p99(..)`; none for a plain count.
+pub struct MetricExpr {
+    /// The statistic to apply to the samples, as in `p99(..)`. `None` for a scalar metric.
     pub statistic: Option<Statistic>,
-    /// Its name.
+    /// The metric name.
     pub metric: String,
-    /// Of which kind of messages: `messages(Ack)`; none for all.
+    /// The message kind to count, as in `messages(Ack)`. `None` counts all kinds.
     pub kind: Option<String>,
 }
 
-impl Term {
-    /// Reads a figure by itself, with what is known of its metric. Without a statistic, times stand for their mean, and what rises
-    /// and falls for its greatest value.
+impl MetricExpr {
+    /// Parses a standalone metric expression and returns it with the metric's metadata. The default statistic is the
+    /// mean for distributions and the maximum for gauges.
     ///
     /// # Errors
-    /// What is wrong, as a sentence.
-    pub fn read(text: &str, known: &[MetricAbout]) -> Result<(Term, MetricAbout), String> {
+    /// Returns an error message if the expression is invalid.
+    pub fn parse(text: &str, known: &[MetricInfo]) -> Result<(MetricExpr, MetricInfo), String> {
         let text = text.trim();
-        let called = text.strip_suffix(')').and_then(|rest| rest.split_once('('));
-        let about = |name: &str| {
-            let found = known.iter().find(|about| about.name == name).copied();
-            let near = similar(name, known.iter().map(|about| about.name));
-            let help = match near {
-                Some(near) => format!("did you mean `{near}`?"),
-                None => "`stormglass list metrics` names them".to_owned(),
+        let call = text.strip_suffix(')').and_then(|rest| rest.split_once('('));
+        let info = |name: &str| {
+            let found = known.iter().find(|info| info.name == name).copied();
+            let suggestion = similar(name, known.iter().map(|info| info.name));
+            let help = match suggestion {
+                Some(suggestion) => format!("did you mean `{suggestion}`?"),
+                None => "see `stormglass list metrics`".to_owned(),
             };
-            found.ok_or_else(|| format!("`{}` is no metric ({help})", shown(name)))
+            found.ok_or_else(|| format!("unknown metric `{}` ({help})", shown(name)))
         };
         let (mut statistic, mut kind) = (None, None);
-        let found = match called {
-            None => about(text)?,
-            Some((word, inner)) => match (self::statistic(word.trim()), about(word.trim())) {
+        let found = match call {
+            None => info(text)?,
+            Some((word, inner)) => match (self::statistic(word.trim()), info(word.trim())) {
                 (Some(read), _) => {
                     statistic = Some(read);
-                    about(inner.trim())?
+                    info(inner.trim())?
                 }
                 (None, Ok(found)) if found.by_kind => {
                     kind = Some(inner.trim().to_owned());
@@ -145,25 +149,25 @@ impl Term {
                 }
                 _ => {
                     return Err(format!(
-                        "`{}` is none of mean, min, max, p1 .. p99",
+                        "unknown statistic `{}`; expected one of mean, min, max, p1 .. p99",
                         shown(word)
                     ));
                 }
             },
         };
-        let usual = match found.samples {
-            Samples::One => None,
-            Samples::Many => Some(Statistic::Mean),
-            Samples::Level => Some(Statistic::Max),
+        let default_statistic = match found.kind {
+            MetricKind::Scalar => None,
+            MetricKind::Distribution => Some(Statistic::Mean),
+            MetricKind::Gauge => Some(Statistic::Max),
         };
-        if usual.is_none() && statistic.is_some() {
+        if default_statistic.is_none() && statistic.is_some() {
             return Err(format!(
-                "a run has one `{}`, of which there is no statistic",
+                "`{}` has only one value per run, so it takes no statistic",
                 found.name
             ));
         }
-        let term = Term {
-            statistic: statistic.or(usual),
+        let term = MetricExpr {
+            statistic: statistic.or(default_statistic),
             metric: found.name.to_owned(),
             kind,
         };
@@ -171,7 +175,7 @@ impl Term {
     }
 }
 
-impl fmt::Display for Term {
+impl fmt::Display for MetricExpr {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let of = self.kind.as_ref().map(|kind| format!("({kind})"));
         let metric = format!("{}{}", self.metric, of.unwrap_or_default());
@@ -188,23 +192,23 @@ impl fmt::Display for Term {
     }
 }
 
-/// A part of a run.
+/// A time window within a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TimeWindow {
-    /// All of it.
+    /// The whole run.
     Whole,
-    /// From this time on.
-    After(Span),
-    /// Up to this time.
-    Before(Span),
-    /// From one time to another.
-    Between(Span, Span),
+    /// From this time to the end of the run.
+    After(SimDuration),
+    /// From the start of the run to this time.
+    Before(SimDuration),
+    /// From the first time to the second.
+    Between(SimDuration, SimDuration),
 }
 
 impl TimeWindow {
-    /// When it begins and when it ends; none with the run.
+    /// Returns the start and end of the window. `None` stands for the start or end of the run.
     #[must_use]
-    pub const fn ends(self) -> [Option<Span>; 2] {
+    pub const fn bounds(self) -> [Option<SimDuration>; 2] {
         match self {
             TimeWindow::Whole => [None, None],
             TimeWindow::After(from) => [Some(from), None],
@@ -214,20 +218,20 @@ impl TimeWindow {
     }
 }
 
-/// What to take of the samples of a metric.
+/// A statistic over the samples of a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Statistic {
     /// The mean.
     Mean,
-    /// The smallest.
+    /// The minimum.
     Min,
-    /// The largest.
+    /// The maximum.
     Max,
-    /// By nearest rank, what so many of a thousand do not exceed: `p50` is 500, `p999` is 999.
+    /// A nearest-rank percentile, in thousandths: `p50` is 500 and `p999` is 999.
     Percentile(u16),
 }
 
-/// `<`, `<=`, `>`, `>=`, `==`, `!=`.
+/// A comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Comparison {
     /// `<`
@@ -241,31 +245,31 @@ pub enum Comparison {
     /// `==`
     Equal,
     /// `!=`
-    Different,
+    NotEqual,
 }
 
 impl Comparison {
-    /// As it is written.
+    /// Returns the operator's symbol.
     #[must_use]
-    pub fn sign(self) -> &'static str {
+    pub fn symbol(self) -> &'static str {
         match self {
             Comparison::Less => "<",
             Comparison::AtMost => "<=",
             Comparison::Greater => ">",
             Comparison::AtLeast => ">=",
             Comparison::Equal => "==",
-            Comparison::Different => "!=",
+            Comparison::NotEqual => "!=",
         }
     }
 
-    pub(in crate::format) fn of(sign: &str) -> Option<Comparison> {
-        use Comparison::{AtLeast, AtMost, Different, Equal, Greater, Less};
-        [Less, AtMost, Greater, AtLeast, Equal, Different]
+    pub(in crate::format) fn from_symbol(symbol: &str) -> Option<Comparison> {
+        use Comparison::{AtLeast, AtMost, Equal, Greater, Less, NotEqual};
+        [Less, AtMost, Greater, AtLeast, Equal, NotEqual]
             .into_iter()
-            .find(|comparison| comparison.sign() == sign)
+            .find(|comparison| comparison.symbol() == symbol)
     }
 
-    /// Does `left op right` hold?
+    /// Returns whether `left op right` holds.
     #[must_use]
     pub fn holds<T: PartialOrd>(self, left: &T, right: &T) -> bool {
         match self {
@@ -274,21 +278,21 @@ impl Comparison {
             Comparison::Greater => left > right,
             Comparison::AtLeast => left >= right,
             Comparison::Equal => left == right,
-            Comparison::Different => left != right,
+            Comparison::NotEqual => left != right,
         }
     }
 }
 
-/// What a metric is compared with.
+/// The value that a metric is compared with.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Bound {
+pub enum Threshold {
     /// A number.
     Number(f64),
-    /// A time.
-    Time(Span),
+    /// A duration.
+    Time(SimDuration),
 }
 
-/// The statistic of this name: `mean`, `p99`.
+/// Parses the name of a statistic, such as `mean` or `p99`.
 pub(in crate::format) fn statistic(name: &str) -> Option<Statistic> {
     match name {
         "mean" => Some(Statistic::Mean),

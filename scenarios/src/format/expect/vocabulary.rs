@@ -1,52 +1,55 @@
-//! What the sentences about one protocol may name, and what is said if a name is none of that.
+//! Resolves the names in assertions, and builds the diagnostics for unknown names.
 
-use crate::format::entry::{Configured, MetricAbout};
+use crate::format::entry::{ConfiguredProtocol, MetricInfo};
 use crate::metrics;
 use crate::reader::context::Context;
-use crate::reader::place::Place;
-use crate::reader::problem::{Code, Problem};
+use crate::reader::diagnostic::{Code, Diagnostic};
+use crate::reader::source_span::SourceSpan;
 use crate::reader::words::{listed, shown};
-use sim_core::kernel::property::{About, Quiescence};
+use sim_core::kernel::property::{PropertyInfo, Quiescence};
 
-/// What sentences about one protocol may name.
-pub(in crate::format) struct Vocabulary {
+/// The properties, metrics, marks and message kinds that assertions about one protocol can refer to.
+pub(in crate::format) struct AssertionVocabulary {
     protocol: &'static str,
-    properties: Vec<About>,
-    pub(super) metrics: Vec<MetricAbout>,
+    properties: Vec<PropertyInfo>,
+    pub(super) metrics: Vec<MetricInfo>,
     pub(super) marks: Vec<&'static str>,
-    /// The properties that are invariants of states.
+    /// The properties that are invariants over process states.
     pub(super) invariants: Vec<&'static str>,
-    /// The properties that are broken between processes.
-    pub(super) between: &'static [&'static str],
-    /// The kinds of messages, if they are known.
+    /// The properties whose violations cannot be attributed to a single process.
+    pub(super) cross_node: &'static [&'static str],
+    /// The message kinds, if they are known.
     kinds: Option<Vec<&'static str>>,
 }
 
-impl Vocabulary {
-    pub(in crate::format) fn of(protocol: &'static str, configured: &dyn Configured) -> Vocabulary {
+impl AssertionVocabulary {
+    pub(in crate::format) fn new(
+        protocol: &'static str,
+        configured: &dyn ConfiguredProtocol,
+    ) -> AssertionVocabulary {
         let mut properties = configured.properties();
         if properties
             .iter()
-            .all(|property| property.name != Quiescence::ABOUT.name)
+            .all(|property| property.name != Quiescence::INFO.name)
         {
-            properties.push(Quiescence::ABOUT);
+            properties.push(Quiescence::INFO);
         }
-        Vocabulary {
+        AssertionVocabulary {
             protocol,
             properties,
             metrics: metrics::all(configured.metrics()).collect(),
             marks: configured.marks(),
             invariants: configured.invariants(),
-            between: configured.between(),
-            kinds: configured.kinds(),
+            cross_node: configured.cross_node_properties(),
+            kinds: configured.message_kinds(),
         }
     }
 
-    pub(in crate::format) fn metric(&self, name: &str) -> Option<&MetricAbout> {
-        self.metrics.iter().find(|about| about.name == name)
+    pub(in crate::format) fn metric(&self, name: &str) -> Option<&MetricInfo> {
+        self.metrics.iter().find(|info| info.name == name)
     }
 
-    pub(super) fn property(&self, name: &str) -> Option<&About> {
+    pub(super) fn property(&self, name: &str) -> Option<&PropertyInfo> {
         self.properties
             .iter()
             .find(|property| property.name == name)
@@ -56,40 +59,41 @@ impl Vocabulary {
         self.properties.iter().map(|property| property.name)
     }
 
-    /// A name that is nothing, or nothing that fits here; `fitting` are those that would.
+    /// Builds the error for a name that is unknown or of the wrong kind, with a note that lists the valid `candidates`.
     pub(super) fn unknown(
         &self,
-        place: Place,
+        span: SourceSpan,
         name: &str,
-        what: &str,
-        fitting: &[&'static str],
-    ) -> Problem {
-        let offers = format!("{} offers: {}", self.protocol, listed(fitting));
-        let problem = Self::unknown_among(place, name, what, fitting).note(offers);
-        if name != "deliveries" || !fitting.contains(&"indications") {
-            return problem;
+        description: &str,
+        candidates: &[&'static str],
+    ) -> Diagnostic {
+        let available = format!("available for {}: {}", self.protocol, listed(candidates));
+        let diagnostic = Self::unknown_among(span, name, description, candidates).note(available);
+        if name != "deliveries" || !candidates.contains(&"indications") {
+            return diagnostic;
         }
-        let edits = vec![(problem.place.range(), "indications".to_owned())];
-        problem.help(
-            "nodes say more here than what is delivered: count all",
+        let edits = vec![(diagnostic.place.range(), "indications".to_owned())];
+        diagnostic.help(
+            "this protocol has indications other than deliveries; use `indications` to count all of them",
             edits,
         )
     }
 
-    /// The same without saying what there is.
+    /// Builds the error for an unknown name, without listing the candidates.
     pub(super) fn unknown_among(
-        place: Place,
+        span: SourceSpan,
         name: &str,
-        what: &str,
-        fitting: &[&'static str],
-    ) -> Problem {
-        let title = format!("`{}` is {what}", shown(name));
-        let problem = Problem::error(Code::S130, place, title).label("unknown here");
-        problem.suggest(name, fitting.iter().copied())
+        description: &str,
+        candidates: &[&'static str],
+    ) -> Diagnostic {
+        let title = format!("`{}` is {description}", shown(name));
+        let diagnostic = Diagnostic::error(Code::S130, span, title).label("not valid here");
+        diagnostic.suggest(name, candidates.iter().copied())
     }
 
-    /// A kind of messages that nobody sends, so that a count of them says nothing.
-    pub(super) fn no_kind(&self, place: Place, name: &str) -> Option<Problem> {
+    /// Returns an error if the protocol and its links never send this kind of message, because the count would always
+    /// be zero.
+    pub(super) fn unknown_message_kind(&self, span: SourceSpan, name: &str) -> Option<Diagnostic> {
         let kinds = self.kinds.as_ref()?;
         (!kinds.contains(&name)).then(|| {
             let sent = format!(
@@ -97,27 +101,31 @@ impl Vocabulary {
                 self.protocol,
                 listed(kinds.iter().copied())
             );
-            Self::unknown_among(place, name, "no kind of message", kinds).note(sent)
+            Self::unknown_among(span, name, "not a message kind", kinds).note(sent)
         })
     }
 
-    /// A name in an expectation of a sweep that is no metric.
-    pub(in crate::format) fn no_metric_of_a_sweep(&self, place: Place, name: &str) -> Problem {
-        let names: Vec<_> = self.metrics.iter().map(|about| about.name).collect();
-        self.unknown(place, name, "no metric", &names)
+    /// Builds the error for an unknown metric in a sweep.
+    pub(in crate::format) fn unknown_metric(&self, span: SourceSpan, name: &str) -> Diagnostic {
+        let names: Vec<_> = self.metrics.iter().map(|info| info.name).collect();
+        self.unknown(span, name, "not a metric", &names)
     }
 
-    /// The same for a text, whose place is that of it with its quotes.
-    pub(in crate::format) fn no_metric_in_quotes(&self, place: Place, name: &str) -> Problem {
-        self.no_metric_of_a_sweep(place, name).in_quotes()
+    /// Builds the error for an unknown metric whose source location includes the surrounding quotes.
+    pub(in crate::format) fn unknown_quoted_metric(
+        &self,
+        span: SourceSpan,
+        name: &str,
+    ) -> Diagnostic {
+        self.unknown_metric(span, name).in_quotes()
     }
 
-    /// Checks a name of `expect_violation`, a text.
-    pub(in crate::format) fn check_property(&self, cx: &Context<'_>, place: Place, name: &str) {
+    /// Reports an error if `name`, a string in `expect_violation`, is not a property.
+    pub(in crate::format) fn check_property(&self, cx: &Context<'_>, span: SourceSpan, name: &str) {
         if self.property(name).is_none() {
             let names: Vec<_> = self.property_names().collect();
-            let problem = self.unknown(place, name, "not a property", &names);
-            cx.report(problem.in_quotes());
+            let diagnostic = self.unknown(span, name, "not a property", &names);
+            cx.report(diagnostic.in_quotes());
         }
     }
 }

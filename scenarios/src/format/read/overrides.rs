@@ -1,51 +1,54 @@
-//! What the command line adds to a file, and how it is written there.
+//! Command-line overrides for a scenario file, and their syntax.
 
 use super::{OwnedSet, rest};
-use crate::reader::place::{Place, SourceId, Sources};
-use crate::reader::problem::{Code, Problem};
+use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::raw::{Opened, Origin};
 use crate::reader::sets::Segment;
+use crate::reader::source_span::{SourceId, SourceSpan, Sources};
 use crate::reader::syntax;
 
-/// What the command line adds to a file: sources, so that a mistake in them is shown as one in the file is.
+/// The command-line overrides for a scenario file. Each one is a separate source, so its errors are rendered like
+/// errors in the file.
 #[derive(Clone, Debug, Default)]
 pub struct Overrides {
-    /// The source of the name of the variant to run (`--variant`).
+    /// The name of the variant to run (`--variant`).
     pub variant: Option<SourceId>,
-    /// `-p n=10`, each the source of `n=10`. The value is a number, true, false, or an expression without quotes.
+    /// The `-p` arguments, such as `n=10`. The value is a number, a Boolean or an unquoted expression.
     pub params: Vec<SourceId>,
-    /// `--set network.loss=0.2`, each the source of `network.loss=0.2`, the value in RON. Also for `--seed`, `--trace`.
+    /// The `--set` arguments, such as `network.loss=0.2`. The value is RON. Also used for `--seed` and `--trace`.
     pub sets: Vec<SourceId>,
-    /// `--without 'faults[1]'`, each the source of the path of what is left out: an item of a list, or what a field says.
+    /// The `--without` arguments, such as `faults[1]`. Each is the path of a list item or field to omit.
     pub without: Vec<SourceId>,
-    /// `-s n=4,8,16..=64`, each the source of an axis of the sweep; it takes the place of the file's, or is added.
+    /// The `-s` arguments, such as `n=4,8,16..=64`. Each adds a sweep axis or replaces the file's axis of the same
+    /// name.
     pub axes: Vec<SourceId>,
-    /// `--expect`, each the source of a sentence.
+    /// The `--expect` arguments, one assertion each.
     pub expects: Vec<SourceId>,
-    /// Metrics that a sweep measures besides those of the file.
+    /// Metrics that a sweep measures in addition to those in the file.
     pub measures: Vec<SourceId>,
-    /// Judge as if nothing were meant to break (`--no-expect-violation`).
+    /// Whether to ignore `expect_violation` (`--no-expect-violation`).
     pub no_expect_violation: bool,
 }
 
-/// `n=4,8,16..=64` of the command line. The list needs no brackets, and names no quotes.
-pub(super) fn axis(sources: &Sources, id: SourceId) -> Result<OwnedSet<'_>, Box<Problem>> {
+/// Parses a sweep axis from the command line, such as `n=4,8,16..=64`. Brackets around the list and quotes around
+/// strings are optional.
+pub(super) fn axis(sources: &Sources, id: SourceId) -> Result<OwnedSet<'_>, Box<Diagnostic>> {
     let split = sources.text(id).split_once('=');
     let Some((name, value)) =
         split.filter(|(name, value)| !name.trim().is_empty() && !value.trim().is_empty())
     else {
-        let title = "this has to be NAME=AXIS, `n=4,8,16..=64`";
-        let problem = Problem::error(Code::S003, sources.whole(id), title);
-        return Err(problem.label("no name, or no values").into());
+        let title = "expected NAME=AXIS, such as `n=4,8,16..=64`";
+        let diagnostic = Diagnostic::error(Code::S003, sources.whole(id), title);
+        return Err(diagnostic.label("missing name or values").into());
     };
     let end = name.len();
-    let place = Place {
+    let span = SourceSpan {
         end,
         ..sources.whole(id)
     };
     let segment = |name: &str| Segment {
         name: name.to_owned(),
-        place,
+        place: span,
     };
     let mut origin = Origin::Bare;
     if value.contains(['(', '[', '{', '"', '\'']) {
@@ -56,27 +59,27 @@ pub(super) fn axis(sources: &Sources, id: SourceId) -> Result<OwnedSet<'_>, Box<
     Ok((path, rest(sources, id, end + 1, origin)))
 }
 
-/// `path=value` of the command line. The value of a parameter may be an expression without quotes.
+/// Parses a `path=value` argument. The value of a parameter may be an unquoted expression.
 pub(super) fn argument(
     sources: &Sources,
     id: SourceId,
     param: bool,
-) -> Result<OwnedSet<'_>, Box<Problem>> {
+) -> Result<OwnedSet<'_>, Box<Diagnostic>> {
     let form = if param { "NAME=VALUE" } else { "PATH=VALUE" };
     let malformed = |label: &str| {
-        let title = format!("this has to be {form}");
-        Box::new(Problem::error(Code::S003, sources.whole(id), title).label(label))
+        let title = format!("expected {form}");
+        Box::new(Diagnostic::error(Code::S003, sources.whole(id), title).label(label))
     };
     let split = sources.text(id).split_once('=');
     let Some((path, value)) = split.filter(|(path, _)| !path.trim().is_empty()) else {
-        return Err(malformed("no name, or no value"));
+        return Err(malformed("missing name or value"));
     };
     let segments = match param {
         true => ["params", path].map(|name| segment(id, name, 0)).to_vec(),
-        false => steps(id, path),
+        false => path_segments(id, path),
     };
     if value.trim().is_empty() {
-        return Err(malformed("no value"));
+        return Err(malformed("missing value"));
     }
     let start = path.len() + 1;
     let ron = syntax::check(id, value, start);
@@ -86,7 +89,7 @@ pub(super) fn argument(
             raw.open(),
             Opened::Number | Opened::Bool(_) | Opened::Text(_)
         );
-    // What is no RON and has no brackets or quotes is a time or an expression whose quotes the shell has taken.
+    // Invalid RON without brackets or quotes is treated as a duration or expression whose quotes the shell removed.
     let bare = ron.is_err() && !value.contains(['(', '[', '{', ')', ']', '}', '"', '\'']);
     if (param && !literal) || bare {
         raw.origin = Origin::Bare;
@@ -96,8 +99,8 @@ pub(super) fn argument(
     Ok((segments, raw))
 }
 
-/// The steps of a path: `faults[0].node`, which may be written `faults.0.node`, too.
-pub(super) fn steps(id: SourceId, path: &str) -> Vec<Segment> {
+/// Splits a path such as `faults[0].node` or `faults.0.node` into segments.
+pub(super) fn path_segments(id: SourceId, path: &str) -> Vec<Segment> {
     let mut start = 0;
     let step = |part: &str| {
         let segment = segment(id, part, start);
@@ -107,10 +110,10 @@ pub(super) fn steps(id: SourceId, path: &str) -> Vec<Segment> {
     path.split(['.', '[']).map(step).collect()
 }
 
-/// One step of a path, written from byte `start` on.
-fn segment(source: SourceId, written: &str, start: usize) -> Segment {
-    let end = start + written.len();
-    let place = Place { source, start, end };
-    let name = written.trim().trim_end_matches(']').trim().to_owned();
-    Segment { name, place }
+/// Creates the path segment that starts at byte `start` of `source`.
+fn segment(source: SourceId, text: &str, start: usize) -> Segment {
+    let end = start + text.len();
+    let span = SourceSpan { source, start, end };
+    let name = text.trim().trim_end_matches(']').trim().to_owned();
+    Segment { name, place: span }
 }

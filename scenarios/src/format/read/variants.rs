@@ -1,30 +1,30 @@
-//! The variants of a file: what they are called, and what they change.
+//! Scenario variants: named sets of overrides in a scenario file.
 
 use super::OwnedSet;
-use crate::format::declare::{is_fit_for_a_folder, reserved_name_label};
+use crate::format::declare::{is_valid_directory_name, reserved_name_label};
 use crate::reader::context::Context;
-use crate::reader::place::Place;
-use crate::reader::problem::{Code, Problem};
+use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::raw::{Entry as Field, Opened, Raw};
 use crate::reader::sets::Segment;
+use crate::reader::source_span::SourceSpan;
 use crate::reader::syntax;
 use crate::reader::words::{listed_or_none, shown};
 
-/// A variant of a file.
+/// A variant defined in a scenario file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Variant {
-    /// Its name.
+    /// The variant's name.
     pub name: String,
-    /// The properties that it is meant to break, as far as it says so itself.
+    /// The properties listed in the variant's `expect_violation` field. Does not include inherited ones.
     pub expect_violation: Vec<String>,
-    /// Where it is written.
-    pub place: Place,
+    /// The source location of the variant.
+    pub span: SourceSpan,
 }
 
-/// More variants are refused: to check one is to read the whole file.
+/// Maximum number of variants. Validating each variant requires reading the whole file again.
 const VARIANTS_MAX: usize = 50;
 
-/// The variants of a file, each with its fields. What is wrong with their form is reported.
+/// Returns the variants of a file together with their fields. Reports malformed variants.
 pub(super) fn variants<'s>(
     cx: &Context<'s>,
     fields: &[Field<'s>],
@@ -32,17 +32,17 @@ pub(super) fn variants<'s>(
     let Some(field) = fields.iter().find(|field| field.key == "variants") else {
         return Vec::new();
     };
-    let report = |code, place, title: &str, label: &str| {
-        cx.report(Problem::error(code, place, title).label(label))
+    let report = |code, span, title: &str, label: &str| {
+        cx.report(Diagnostic::error(code, span, title).label(label))
     };
     let entries = match field.value.open() {
         Opened::Map(entries) => entries,
         other => {
-            let label = format!("this is {}", other.describe());
+            let label = format!("found {}", other.describe());
             report(
                 Code::S104,
                 field.value.place,
-                "`variants` has to be a map, `{ \"name\": ( .. ) }`",
+                "`variants` must be a map, such as `{ \"name\": ( .. ) }`",
                 &label,
             );
             return Vec::new();
@@ -51,18 +51,18 @@ pub(super) fn variants<'s>(
     let mut variants: Vec<(Variant, Vec<Field<'s>>)> = Vec::new();
     for entry in entries {
         if variants.len() == VARIANTS_MAX {
-            let title = format!("there are more than {VARIANTS_MAX} variants");
-            report(Code::S004, entry.key_place, &title, "one too many");
+            let title = format!("a scenario can have at most {VARIANTS_MAX} variants");
+            report(Code::S004, entry.key_place, &title, "exceeds the limit");
             return Vec::new();
         }
-        if !entry.sound || !is_fit_for_a_folder(&entry.key) {
-            let title = format!("`{}` cannot be the name of a variant", shown(&entry.key));
+        if !entry.sound || !is_valid_directory_name(&entry.key) {
+            let title = format!("invalid variant name `{}`", shown(&entry.key));
             report(
                 Code::S105,
                 entry.key_place,
                 &title,
                 reserved_name_label(&entry.key)
-                    .unwrap_or("a text of letters, digits, `-`, `_`, `.`"),
+                    .unwrap_or("expected a string of letters, digits, `-`, `_` and `.`"),
             );
             continue;
         }
@@ -70,8 +70,8 @@ pub(super) fn variants<'s>(
             .iter()
             .find(|(variant, _)| variant.name == entry.key)
         {
-            let what = format!("variant `{}`", shown(&entry.key));
-            cx.report(Problem::twice(&what, entry.key_place, first.place));
+            let description = format!("variant `{}`", shown(&entry.key));
+            cx.report(Diagnostic::twice(&description, entry.key_place, first.span));
             continue;
         }
         let fields = match entry.value.open() {
@@ -85,11 +85,11 @@ pub(super) fn variants<'s>(
                 continue;
             }
             other => {
-                let label = format!("this is {}", other.describe());
+                let label = format!("found {}", other.describe());
                 report(
                     Code::S104,
                     entry.value.place,
-                    "a variant has to be a struct, `( .. )`, of the fields that differ",
+                    "a variant must be a struct of the fields to override, `( .. )`",
                     &label,
                 );
                 continue;
@@ -99,12 +99,12 @@ pub(super) fn variants<'s>(
             .iter()
             .find(|field| matches!(field.key.as_str(), "name" | "variants"))
         {
-            let title = format!("a variant has no `{}` of its own", shown(&inner.key));
+            let title = format!("a variant cannot override `{}`", shown(&inner.key));
             report(
                 Code::S101,
                 inner.key_place,
                 &title,
-                "this belongs to the scenario",
+                "allowed only at the top level",
             );
         }
         let violations = fields.iter().find(|field| field.key == "expect_violation");
@@ -118,12 +118,12 @@ pub(super) fn variants<'s>(
             }
             _ => Vec::new(),
         };
-        let place = entry.place();
+        let span = entry.place();
         variants.push((
             Variant {
                 name: entry.key,
                 expect_violation,
-                place,
+                span,
             },
             fields,
         ));
@@ -131,7 +131,8 @@ pub(super) fn variants<'s>(
     variants
 }
 
-/// A variant as overrides: `params`, `network` and `stop` key by key, all other fields as a whole.
+/// Converts a variant to overrides. `params`, `network` and `stop` are merged key by key, and all other fields are
+/// replaced.
 pub(super) fn variant_sets<'s>(fields: &[Field<'s>]) -> Vec<OwnedSet<'s>> {
     let segment = |field: &Field<'s>| Segment {
         name: field.key.clone(),
@@ -156,15 +157,15 @@ pub(super) fn variant_sets<'s>(fields: &[Field<'s>]) -> Vec<OwnedSet<'s>> {
     sets
 }
 
-pub(super) fn no_variant(
+pub(super) fn unknown_variant(
     variants: &[(Variant, Vec<Field<'_>>)],
     name: &str,
-    place: Place,
-) -> Problem {
+    span: SourceSpan,
+) -> Diagnostic {
     let names = || variants.iter().map(|(variant, _)| variant.name.as_str());
-    let title = format!("no variant is called `{}`", shown(name));
-    let problem = Problem::error(Code::S102, place, title).label("unknown name");
+    let title = format!("unknown variant `{}`", shown(name));
+    let diagnostic = Diagnostic::error(Code::S102, span, title).label("unknown name");
     let known = listed_or_none(names());
-    let problem = problem.suggest(name, names());
-    problem.note(format!("variants of this scenario: {known}"))
+    let diagnostic = diagnostic.suggest(name, names());
+    diagnostic.note(format!("variants of this scenario: {known}"))
 }

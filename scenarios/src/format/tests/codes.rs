@@ -1,19 +1,19 @@
-//! Each code means what its explanation says.
+//! Tests that the examples in each error code's explanation are accurate.
 
 use super::*;
 
 #[test]
-fn every_wrong_example_has_its_code_and_no_right_one_has_any() {
+fn only_erroneous_examples_produce_their_code() {
     for code in Code::ALL {
         let Explanation { wrong, right, .. } = code.explanation();
         let codes = |field: &str, graph: &str| -> Vec<Code> {
-            let mut attempt = Attempt::of(&with(field));
-            attempt.sources.add("graph.txt", graph);
-            attempt
+            let mut fixture = Fixture::of(&scenario_with(field));
+            fixture.sources.add("graph.txt", graph);
+            fixture
                 .read()
-                .problems
+                .diagnostics
                 .iter()
-                .map(|problem| problem.code)
+                .map(|diagnostic| diagnostic.code)
                 .collect()
         };
         assert_eq!(codes(wrong, "0 1\n1 2\n2 3\n3 4\n3 3"), [code], "{wrong}");

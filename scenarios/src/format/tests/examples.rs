@@ -1,31 +1,31 @@
-//! The examples of the documentation are sound, and say what they are about.
+//! Tests that the examples in the field documentation are valid and use the option that they document.
 
 use super::*;
 
 #[test]
-fn every_example_is_a_sound_scenario() {
+fn every_example_is_a_valid_scenario() {
     for (path, text) in examples() {
-        // One of them names a file, which is there.
-        let attempt = Attempt::named("overlays/test.ron", &text);
-        assert_eq!(attempt.short(), [""; 0], "{path}\n{text}");
+        // One example references a graph file in `overlays/`.
+        let fixture = Fixture::named("overlays/test.ron", &text);
+        assert_eq!(fixture.short(), [""; 0], "{path}\n{text}");
         let (_, option) = path.rsplit_once('.').unwrap();
-        let scenario = attempt.scenario();
-        let said = format!("{:?} {:?}", scenario.faults, scenario.links);
+        let scenario = fixture.scenario();
+        let debug_text = format!("{:?} {:?}", scenario.faults, scenario.links);
         if path.starts_with("scenario.faults") {
-            assert!(said.contains(option), "{path}: {said}");
+            assert!(debug_text.contains(option), "{path}: {debug_text}");
         }
-        let again = Attempt::named("overlays/test.ron", &scenario.resolved()).scenario();
+        let again = Fixture::named("overlays/test.ron", &scenario.resolved()).scenario();
         assert_eq!(again.resolved(), scenario.resolved(), "{path}");
-        assert_eq!(facts(&again), facts(&scenario), "{path}");
+        assert_eq!(contents(&again), contents(&scenario), "{path}");
     }
 }
 
 #[test]
 fn every_kind_of_fault_has_an_example() {
-    for (name, _) in kinds_of_faults() {
+    for (name, _) in fault_kinds() {
         let path = format!("scenario.faults.{name}");
         let (_, text) = examples().find(|(known, _)| *known == path).unwrap();
-        let scenario = Attempt::of(&text).scenario();
+        let scenario = Fixture::of(&text).scenario();
         assert_eq!(scenario.faults[0].kind.name(), name);
         assert_eq!(scenario.faults[0].index, 0);
         assert!(scenario.faults[0].text.starts_with(name));

@@ -2,18 +2,20 @@
 
 use super::*;
 
-fn scenario(nodes: &str, fields: &str) -> Attempt {
-    Attempt::of(&format!(
+fn scenario(nodes: &str, fields: &str) -> Fixture {
+    Fixture::of(&format!(
         "(name: \"a\", nodes: {nodes}, protocol: PushGossip, {fields})"
     ))
 }
 
 #[track_caller]
-fn assert_reports(attempt: &Attempt, expected: &str) {
-    let problems = attempt.short();
+fn assert_reports(fixture: &Fixture, expected: &str) {
+    let diagnostics = fixture.short();
     assert!(
-        problems.iter().any(|problem| problem.contains(expected)),
-        "{problems:#?}"
+        diagnostics
+            .iter()
+            .any(|diagnostic| diagnostic.contains(expected)),
+        "{diagnostics:#?}"
     );
 }
 
@@ -36,7 +38,7 @@ fn repeating_faults_are_counted_without_expansion_or_overflow() {
     let fields = format!("stop: (at: \"10000s\"), faults: [{faults}]");
     assert_reports(
         &scenario("0", &fields),
-        "strikes about 18446744073709551615 times",
+        "fires about 18446744073709551615 times",
     );
 }
 
@@ -50,12 +52,12 @@ fn many_partition_groups_are_checked_quickly() {
 #[test]
 fn repeated_file_references_are_limited() {
     let channels = "(from: 0, to: 1, recorded: \"large.trace\"),".repeat(1_000);
-    let mut attempt = scenario("2", &format!("network: (between: [{channels}])"));
-    attempt
+    let mut fixture = scenario("2", &format!("network: (between: [{channels}])"));
+    fixture
         .sources
         .add("large.trace", format!("1\n#{}", "x".repeat(4 << 20)));
     assert_reports(
-        &attempt,
+        &fixture,
         "the files of this scenario total more than 256MiB",
     );
 }
@@ -65,15 +67,15 @@ fn the_number_of_axes_is_limited() {
     let axes: String = (0..5_000)
         .map(|index| format!("\"stop.f{index}\": 1..=99,"))
         .collect();
-    let attempt = scenario("2", &format!("sweep: (vary: {{{axes}}})"));
-    assert_reports(&attempt, "a sweep has at most 200 axes");
+    let fixture = scenario("2", &format!("sweep: (vary: {{{axes}}})"));
+    assert_reports(&fixture, "a sweep has at most 200 axes");
 }
 
 #[test]
 fn the_size_of_a_sweep_plan_is_limited() {
     let error = |sweep: &str| {
         let fields = format!("params: {{\"a\": 1, \"b\": 1, \"c\": \"x\"}}, sweep: ({sweep})");
-        let Attempt {
+        let Fixture {
             mut sources,
             file,
             overrides,
@@ -97,9 +99,9 @@ fn the_size_of_a_sweep_plan_is_limited() {
 #[test]
 fn node_ranges_in_assertions_are_limited() {
     let assertions = "\"for nodes 0..=9999999: always no_creation\",".repeat(1_000);
-    let attempt = scenario("10000000", &format!("expect: [{assertions}]"));
+    let fixture = scenario("10000000", &format!("expect: [{assertions}]"));
     assert!(
-        attempt
+        fixture
             .human()
             .contains("`for nodes` lists cover more than 20000000 nodes")
     );
@@ -116,5 +118,5 @@ fn a_node_list_may_be_longer_than_the_maximum_format_width() {
 fn many_attributes_are_skipped_quickly() {
     let attributes = "#![enable(implicit_some)]".repeat(10_000);
     let text = format!("{attributes}(name: \"a\", nodes: 3, protocol: PushGossip)");
-    assert_eq!(Attempt::of(&text).scenario().nodes, 3);
+    assert_eq!(Fixture::of(&text).scenario().nodes, 3);
 }

@@ -1,62 +1,62 @@
-//! What the format promises, tried on a protocol made up for the purpose.
+//! Tests of the scenario format, using fake protocols.
 
-mod broken;
 mod codes;
+mod diagnostics;
 mod examples;
 mod files;
 mod limits;
-mod messages;
+mod malformed;
 mod reading;
 mod sweeps;
 
-use sim_core::kernel::property::{self, End, Kind, Metric};
-use sim_core::sim::{AnyEngine, Verdict};
+use sim_core::kernel::property::{self, Metric, PropertyKind, RunEnd};
+use sim_core::sim::{AnyEngine, PropertyVerdict};
 
 use super::*;
-use crate::stage::{Experiment, Seen, Watched};
+use crate::stage::{Experiment, RecordedObservation, Watched};
 
-/// A multicast that needs reliable links, and a gossip that does not.
-pub(super) struct Fake(About);
+/// A fake protocol: either a multicast that requires reliable links, or a gossip protocol that does not.
+pub(super) struct FakeProtocol(ProtocolInfo);
 
 #[derive(Debug)]
-#[expect(dead_code, reason = "read by its Debug text")]
+#[expect(dead_code, reason = "the fields are read through the Debug output")]
 struct Configuration {
     relay: bool,
     fanout: u64,
     operations: Vec<String>,
 }
 
-pub(super) static EAGER: Fake = Fake(About {
+pub(super) static EAGER: FakeProtocol = FakeProtocol(ProtocolInfo {
     name: "EagerMulticast",
-    what: "relay every first copy",
-    messages: super::Messages::About("n(n-1)"),
+    description: "relays each message on first receipt",
+    messages: super::MessageComplexity::Approximate("n(n-1)"),
     source: "CGR 3.3",
     layers: &["Eager", "Basic"],
 });
 
-pub(super) static GOSSIP: Fake = Fake(About {
+pub(super) static GOSSIP: FakeProtocol = FakeProtocol(ProtocolInfo {
     name: "PushGossip",
-    what: "push a rumour, fixed rounds",
-    messages: super::Messages::About("fanout n rounds"),
+    description: "pushes a rumor for a fixed number of rounds",
+    messages: super::MessageComplexity::Approximate("fanout n rounds"),
     source: "",
     layers: &["PushGossip"],
 });
 
-pub(super) const REGISTRY: [&dyn Entry; 2] = [&EAGER, &GOSSIP];
+pub(super) const REGISTRY: [&dyn RegistryEntry; 2] = [&EAGER, &GOSSIP];
 
-impl Entry for Fake {
-    fn about(&self) -> &About {
+impl RegistryEntry for FakeProtocol {
+    fn info(&self) -> &ProtocolInfo {
         &self.0
     }
 
-    fn needs(&self) -> Need {
+    fn required_links(&self) -> LinkGuarantee {
         match self.0.name {
-            "PushGossip" => Need::FairLoss,
-            _ => Need::Reliable,
+            "PushGossip" => LinkGuarantee::FairLoss,
+            _ => LinkGuarantee::Reliable,
         }
     }
 
-    fn properties(&self) -> Vec<property::About> {
+    fn properties(&self) -> Vec<property::PropertyInfo> {
         Vec::new()
     }
 
@@ -64,17 +64,17 @@ impl Entry for Fake {
         metrics()
     }
 
-    fn marks(&self) -> &'static [Mark] {
+    fn marks(&self) -> &'static [MarkInfo] {
         &[]
     }
 
-    fn read(&self, args: &mut Fields<'_>) -> Box<dyn Configured> {
+    fn read(&self, args: &mut Fields<'_>) -> Box<dyn ConfiguredProtocol> {
         let (mut relay, mut fanout) = (false, 0);
         if self.0.name == "PushGossip" {
-            let doc = "to how many nodes a rumour is pushed";
+            let doc = "Number of nodes that each rumor is pushed to";
             fanout = args.field("fanout", whole(1..=100).or(3), doc);
         } else {
-            let doc = "send every first copy on to everybody";
+            let doc = "Relay each message to all nodes on first receipt";
             relay = args.field("relay", flag().or(true), doc);
         }
         Box::new(Configuration {
@@ -87,15 +87,15 @@ impl Entry for Fake {
 
 fn metrics() -> Vec<Metric> {
     vec![
-        Metric::times("delivery_latency", ""),
+        Metric::durations("delivery_latency", ""),
         Metric::number("delivery_ratio", ""),
     ]
 }
 
-impl Configured for Configuration {
-    fn operation(&mut self, op: &mut Fields<'_>) -> bool {
+impl ConfiguredProtocol for Configuration {
+    fn read_operation(&mut self, op: &mut Fields<'_>) -> bool {
         op.positional();
-        let payload = op.field("payload", text(), "what is delivered");
+        let payload = op.field("payload", text(), "Payload to deliver");
         self.operations.push(payload);
         true
     }
@@ -104,17 +104,17 @@ impl Configured for Configuration {
         &["Multicast"]
     }
 
-    fn properties(&self) -> Vec<property::About> {
-        let property = |name, number, kind| property::About {
+    fn properties(&self) -> Vec<property::PropertyInfo> {
+        let property = |name, number, kind| property::PropertyInfo {
             name,
             number,
             kind,
-            meaning: "",
+            description: "",
         };
         vec![
-            property("agreement", "RB4", Kind::Liveness),
-            property("no_duplication", "RB2", Kind::Safety),
-            property("no_creation", "RB3", Kind::Safety),
+            property("agreement", "RB4", PropertyKind::Liveness),
+            property("no_duplication", "RB2", PropertyKind::Safety),
+            property("no_creation", "RB3", PropertyKind::Safety),
         ]
     }
 
@@ -122,12 +122,12 @@ impl Configured for Configuration {
         metrics()
     }
 
-    fn stage<'s>(&self, _: Experiment) -> Box<AnyEngine<'s>> {
-        unreachable!("it is only read")
+    fn build_engine<'s>(&self, _: Experiment) -> Box<AnyEngine<'s>> {
+        unreachable!("fake protocols are parsed but never run")
     }
 
-    fn judge(&self, _: &Watched, _: &[Seen], _: &End) -> Vec<Verdict> {
-        unreachable!("it is only read")
+    fn check(&self, _: &Watched, _: &[RecordedObservation], _: &RunEnd) -> Vec<PropertyVerdict> {
+        unreachable!("fake protocols are parsed but never run")
     }
 
     fn marks(&self) -> Vec<&'static str> {
@@ -135,7 +135,7 @@ impl Configured for Configuration {
     }
 }
 
-/// The first example of the documentation, as far as it exists.
+/// A scenario based on the first example in the documentation.
 pub(super) const EAGER_SENDER_CRASH: &str = r#"// The sender of an eager (relaying) multicast dies half-way through its send loop.
 // Question: do the survivors still agree on what was delivered?
 Scenario(
@@ -167,96 +167,96 @@ Scenario(
 )
 "#;
 
-/// A reading with the sources that it was made from.
-pub(super) struct Attempt {
+/// A scenario file and its overrides, ready to be read.
+pub(super) struct Fixture {
     pub(super) sources: Sources,
     pub(super) file: SourceId,
     pub(super) overrides: Overrides,
 }
 
-impl Attempt {
-    pub(super) fn of(text: &str) -> Attempt {
-        Attempt::named("test.ron", text)
+impl Fixture {
+    pub(super) fn of(text: &str) -> Fixture {
+        Fixture::named("test.ron", text)
     }
 
-    pub(super) fn named(name: &str, text: &str) -> Attempt {
+    pub(super) fn named(name: &str, text: &str) -> Fixture {
         let mut sources = Sources::new();
         let file = sources.add(name, text);
-        Attempt {
+        Fixture {
             sources,
             file,
             overrides: Overrides::default(),
         }
     }
 
-    pub(super) fn variant(mut self, name: &str) -> Attempt {
+    pub(super) fn variant(mut self, name: &str) -> Fixture {
         self.overrides.variant = Some(self.sources.add("--variant", name));
         self
     }
 
-    pub(super) fn param(mut self, text: &str) -> Attempt {
+    pub(super) fn param(mut self, text: &str) -> Fixture {
         self.overrides.params.push(self.sources.add("-p", text));
         self
     }
 
-    pub(super) fn set(mut self, text: &str) -> Attempt {
+    pub(super) fn set(mut self, text: &str) -> Fixture {
         self.overrides.sets.push(self.sources.add("--set", text));
         self
     }
 
-    pub(super) fn without(mut self, text: &str) -> Attempt {
+    pub(super) fn without(mut self, text: &str) -> Fixture {
         let source = self.sources.add("--without", text);
         self.overrides.without.push(source);
         self
     }
 
-    pub(super) fn expect(mut self, text: &str) -> Attempt {
+    pub(super) fn expect(mut self, text: &str) -> Fixture {
         self.overrides
             .expects
             .push(self.sources.add("--expect", text));
         self
     }
 
-    pub(super) fn read(&self) -> Reading {
+    pub(super) fn read(&self) -> ReadResult {
         read(&self.sources, self.file, &self.overrides, &REGISTRY)
     }
 
-    /// The scenario; panics with the problems if there is none.
+    /// Returns the scenario. Panics with the diagnostics if it is invalid.
     pub(super) fn scenario(&self) -> Scenario {
-        let reading = self.read();
-        let problems: Vec<_> = reading
-            .problems
+        let result = self.read();
+        let diagnostics: Vec<_> = result
+            .diagnostics
             .iter()
-            .map(|problem| short(&self.sources, problem))
+            .map(|diagnostic| short(&self.sources, diagnostic))
             .collect();
-        reading
+        result
             .scenario
-            .unwrap_or_else(|| panic!("{}", problems.join("\n")))
+            .unwrap_or_else(|| panic!("{}", diagnostics.join("\n")))
     }
 
-    /// All problems of all variants, on one line each.
+    /// Returns the diagnostics for all variants, one line each.
     pub(super) fn short(&self) -> Vec<String> {
-        let problems = validate(&self.sources, self.file, &self.overrides, &REGISTRY);
-        problems
+        let diagnostics = validate(&self.sources, self.file, &self.overrides, &REGISTRY);
+        diagnostics
             .iter()
-            .map(|problem| short(&self.sources, problem))
+            .map(|diagnostic| short(&self.sources, diagnostic))
             .collect()
     }
 
-    /// All problems of what is read, in full.
+    /// Returns the fully rendered diagnostics for the selected variant.
     pub(super) fn human(&self) -> String {
-        let problems: Vec<_> = self
+        let diagnostics: Vec<_> = self
             .read()
-            .problems
+            .diagnostics
             .iter()
-            .map(|problem| human(&self.sources, problem, Look::Plain))
+            .map(|diagnostic| human(&self.sources, diagnostic, Look::Plain))
             .collect();
-        problems.join("\n\n")
+        diagnostics.join("\n\n")
     }
 }
 
-/// What a scenario says, without the places where it says it.
-pub(super) fn facts(scenario: &Scenario) -> String {
+/// Returns the contents of a scenario without source locations, for comparisons.
+pub(super) fn contents(scenario: &Scenario) -> String {
     let Scenario {
         name,
         about,
@@ -280,7 +280,7 @@ pub(super) fn facts(scenario: &Scenario) -> String {
         crate::overlay::Shape::File { text, .. } => format!("File {text}"),
         other => format!("{other:?}"),
     };
-    let everywhere = (&network.everywhere, network.checksum);
+    let everywhere = (&network.default_channel, network.checksum);
     let between: Vec<_> = network
         .between
         .iter()
@@ -290,7 +290,7 @@ pub(super) fn facts(scenario: &Scenario) -> String {
                 &entry.from,
                 &entry.to,
                 entry.both,
-                &entry.differs,
+                &entry.changes,
                 &entry.text,
             )
         })
@@ -313,7 +313,7 @@ pub(super) fn facts(scenario: &Scenario) -> String {
         .collect();
     let expect: Vec<_> = expect
         .iter()
-        .map(|one| (&one.text, &one.sentence, &one.condition))
+        .map(|one| (&one.text, &one.kind, &one.condition))
         .collect();
     format!(
         "{name} {about} {seed} {params:?} {nodes} {topology} {routing:?} {everywhere:?} {between:?} {timing:?} \
@@ -321,8 +321,8 @@ pub(super) fn facts(scenario: &Scenario) -> String {
     )
 }
 
-/// A sound scenario with `field` as its last field.
-pub(super) fn with(field: &str) -> String {
+/// Returns a valid scenario with `field` appended as its last field.
+pub(super) fn scenario_with(field: &str) -> String {
     let protocol =
         if field.contains("fanout") || field.contains("network") && !field.contains("links") {
             "PushGossip"

@@ -1,11 +1,11 @@
-//! Sound scenarios mean what they say.
+//! Tests that valid scenarios are parsed correctly.
 
 use super::*;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
 #[test]
-fn the_first_example_reads_as_it_says() {
-    let scenario = Attempt::of(EAGER_SENDER_CRASH).scenario();
+fn parses_first_example() {
+    let scenario = Fixture::of(EAGER_SENDER_CRASH).scenario();
     assert_eq!(
         (scenario.name.as_str(), scenario.seed, scenario.nodes),
         ("eager-sender-crash", 42, 5)
@@ -17,13 +17,16 @@ fn the_first_example_reads_as_it_says() {
             ("k".to_owned(), "2".to_owned())
         ]
     );
-    let (min, max) = (Span::from_millis(1), Span::from_millis(5));
+    let (min, max) = (SimDuration::from_millis(1), SimDuration::from_millis(5));
     assert_eq!(scenario.network.latency, Delay::Uniform { min, max });
-    assert_eq!(scenario.links, Links::Assumed(Guarantee::Reliable));
+    assert_eq!(
+        scenario.links,
+        LinkSpec::Assumed(AssumedGuarantee::Reliable)
+    );
     assert_eq!(
         scenario.workload[0].schedule,
-        Schedule::Once {
-            at: Span::from_millis(1)
+        RequestSchedule::Once {
+            at: SimDuration::from_millis(1)
         }
     );
     assert_eq!(
@@ -40,26 +43,26 @@ fn the_first_example_reads_as_it_says() {
     );
     assert_eq!(
         scenario.faults[0].trigger,
-        Some(Trigger::When(TriggerEvent::AfterSends(2)))
+        Some(TriggerSpec::When(TriggerEvent::AfterSends(2)))
     );
-    assert_eq!(scenario.stop.at, Span::from_secs(5));
+    assert_eq!(scenario.stop.at, SimDuration::from_secs(5));
     assert_eq!(
         (scenario.stop.events, scenario.stop.memory),
         (10_000_000, 4 << 30)
     );
-    assert_eq!(scenario.trace, Trace::Full);
-    let metric = Sentence::Metric {
-        term: Term {
+    assert_eq!(scenario.trace, TraceLevel::Full);
+    let metric = AssertionKind::Metric {
+        term: MetricExpr {
             statistic: None,
             metric: "messages".to_owned(),
             kind: None,
         },
         window: TimeWindow::Whole,
         comparison: Comparison::AtMost,
-        bound: Bound::Number(20.0),
+        bound: Threshold::Number(20.0),
         bound_text: "n*(n-1)".to_owned(),
     };
-    assert_eq!(scenario.expect[4].sentence, metric);
+    assert_eq!(scenario.expect[4].kind, metric);
     assert_eq!(scenario.expect[5].text, "sometimes relay_saved_a_node");
     assert_eq!(
         scenario.expect[5].condition,
@@ -73,7 +76,7 @@ fn the_first_example_reads_as_it_says() {
 
 #[test]
 fn a_variant_overrides_whole_fields_and_merges_parameters() {
-    let reading = Attempt::of(EAGER_SENDER_CRASH).variant("no-relay").read();
+    let reading = Fixture::of(EAGER_SENDER_CRASH).variant("no-relay").read();
     let scenario = reading.scenario.unwrap();
     assert_eq!(scenario.name, "eager-sender-crash/no-relay");
     assert_eq!(scenario.expect_violation, ["agreement"]);
@@ -81,10 +84,10 @@ fn a_variant_overrides_whole_fields_and_merges_parameters() {
     assert_eq!(reading.variants[0].name, "no-relay");
     assert_eq!(reading.variants[0].expect_violation, ["agreement"]);
 
-    let text = with(
+    let text = scenario_with(
         "params: {\"a\": 1, \"b\": \"2 * a\"}, stop: (at: \"9s\"), variants: {\"v\": (params: {\"a\": 7}, stop: (events: 5))},",
     );
-    let scenario = Attempt::of(&text).variant("v").scenario();
+    let scenario = Fixture::of(&text).variant("v").scenario();
     assert_eq!(
         scenario.params,
         [
@@ -94,13 +97,13 @@ fn a_variant_overrides_whole_fields_and_merges_parameters() {
     );
     assert_eq!(
         (scenario.stop.at, scenario.stop.events),
-        (Span::from_secs(9), 5)
+        (SimDuration::from_secs(9), 5)
     );
 }
 
 #[test]
-fn the_command_line_has_the_last_word() {
-    let attempt = Attempt::of(EAGER_SENDER_CRASH)
+fn command_line_overrides_take_precedence() {
+    let fixture = Fixture::of(EAGER_SENDER_CRASH)
         .variant("no-relay")
         .param("n=3 + 4")
         .param("k=floor(n / 2)")
@@ -110,22 +113,22 @@ fn the_command_line_has_the_last_word() {
         .set("faults.0.when.0=1")
         .set("protocol.relay=true")
         .expect("messages < 99 where n == 7");
-    let scenario = attempt.scenario();
+    let scenario = fixture.scenario();
     assert_eq!((scenario.nodes, scenario.seed), (7, u64::MAX));
     assert_eq!(scenario.params[1].1, "3");
-    let (median, p99) = (Span::from_millis(20), Span::from_millis(90));
+    let (median, p99) = (SimDuration::from_millis(20), SimDuration::from_millis(90));
     assert_eq!(
         scenario.network.latency,
         Delay::LogNormal {
             median,
             p99,
-            min: Span::ZERO,
+            min: SimDuration::ZERO,
             max: None
         }
     );
     assert_eq!(
         scenario.faults[0].trigger,
-        Some(Trigger::When(TriggerEvent::AfterSends(1)))
+        Some(TriggerSpec::When(TriggerEvent::AfterSends(1)))
     );
     assert!(format!("{:?}", scenario.protocol).contains("relay: true"));
     assert_eq!(
@@ -135,7 +138,7 @@ fn the_command_line_has_the_last_word() {
 }
 
 #[test]
-fn the_resolved_scenario_reads_back_to_itself() {
+fn resolved_scenario_round_trips() {
     let full = r#"(
         name: "all", nodes: "2 * f + 1", seed: "f", params: { "f": "floor(x)", "n": "2 * f", "x": 2.9, "mode": "fast", "lag": "5ms" },
         protocol: PushGossip(fanout: "f"), about: "quotes \" and \\ and \u{7}",
@@ -179,12 +182,12 @@ fn the_resolved_scenario_reads_back_to_itself() {
         stop: (when: Never, memory: "1536MiB"), trace: Off, links: Stubborn(every: "lag", acks: true),
     )"#;
     for text in [EAGER_SENDER_CRASH, full] {
-        let first = Attempt::of(text).scenario();
-        let second = Attempt::of(&first.resolved()).scenario();
+        let first = Fixture::of(text).scenario();
+        let second = Fixture::of(&first.resolved()).scenario();
         assert_eq!(second.resolved(), first.resolved());
-        assert_eq!(facts(&second), facts(&first));
+        assert_eq!(contents(&second), contents(&first));
     }
-    let resolved = Attempt::of(full).scenario().resolved();
+    let resolved = Fixture::of(full).scenario().resolved();
     assert!(
         resolved.contains(
             "loss: 0.1,\n        duplicate: 0.0000000000000000001,\n        corrupt: 0.5,\n"
@@ -194,8 +197,8 @@ fn the_resolved_scenario_reads_back_to_itself() {
 }
 
 #[test]
-fn a_short_scenario_has_all_defaults() {
-    let scenario = Attempt::of("(name: \"s\", nodes: 3, protocol: PushGossip)").scenario();
+fn minimal_scenario_uses_defaults() {
+    let scenario = Fixture::of("(name: \"s\", nodes: 3, protocol: PushGossip)").scenario();
     assert_eq!(
         scenario.resolved(),
         r#"(
@@ -227,54 +230,60 @@ fn a_short_scenario_has_all_defaults() {
 )
 "#
     );
-    let eager = Attempt::of("(name: \"s\", nodes: 3, protocol: EagerMulticast)").scenario();
+    let eager = Fixture::of("(name: \"s\", nodes: 3, protocol: EagerMulticast)").scenario();
     assert_eq!(
         eager.links,
-        Links::Built(Layer::Reliable(Retries::default()))
+        LinkSpec::Built(LinkLayerSpec::Reliable(RetransmitSettings::default()))
     );
     let weaker =
-        Attempt::of("(name: \"s\", nodes: 3, protocol: EagerMulticast, links: Weaker(FairLoss))")
+        Fixture::of("(name: \"s\", nodes: 3, protocol: EagerMulticast, links: Weaker(FairLoss))")
             .scenario();
-    assert_eq!(weaker.links, Links::Weaker(Layer::FairLoss));
+    assert_eq!(weaker.links, LinkSpec::Weaker(LinkLayerSpec::FairLoss));
 }
 
-/// A time alone is enough where a law of delay is due, as it is for `every`.
+/// A plain duration is accepted wherever a delay distribution is expected, as it is for `every`.
 #[test]
-fn a_time_stands_for_a_delay_that_is_always_the_same() {
-    let latency = |law: &str| {
-        let scenario = Attempt::of(&with(&format!("network: (latency: {law}),"))).scenario();
+fn plain_duration_is_a_fixed_delay() {
+    let latency = |distribution: &str| {
+        let scenario = Fixture::of(&scenario_with(&format!(
+            "network: (latency: {distribution}),"
+        )))
+        .scenario();
         scenario.network.latency.clone()
     };
-    assert_eq!(latency("\"5ms\""), Delay::Fixed(Span::from_millis(5)));
+    assert_eq!(
+        latency("\"5ms\""),
+        Delay::Fixed(SimDuration::from_millis(5))
+    );
     assert_eq!(latency("\"2 * 5ms\""), latency("Fixed(\"10ms\")"));
 }
 
 #[test]
-fn a_job_is_repeated_after_a_period_or_after_gaps_of_a_law() {
+fn workload_repeats_at_fixed_or_random_intervals() {
     let schedule = |times: &str| {
-        let text = with(&format!(
+        let text = scenario_with(&format!(
             "params: {{\"lag\": \"5ms\"}}, workload: [({times}, node: 0, do: Multicast(\"x\"))],"
         ));
-        Attempt::of(&text).scenario().workload[0].clone()
+        Fixture::of(&text).scenario().workload[0].clone()
     };
-    let ms = Span::from_millis;
+    let ms = SimDuration::from_millis;
     let period = schedule("every: \"lag\", until: \"1s\"");
-    let repeated = Schedule::Repeated {
-        every: Interval::Period(ms(5)),
+    let repeated = RequestSchedule::Repeated {
+        every: RequestInterval::Period(ms(5)),
         ramp: None,
-        from: Span::ZERO,
+        from: SimDuration::ZERO,
         until: Some(ms(1000)),
         count: None,
     };
     assert_eq!(period.schedule, repeated);
-    // What is not written leaves no trace: nodes of a job are drawn by its text.
+    // Omitted optional fields must not appear in the text, because the text keys the entry's random draws.
     let text =
         r#"(every: "5ms", from: "0s", until: "1s", numbered: true, node: 0, do: Multicast("x"))"#;
     assert_eq!(period.text, text);
     let drawn = schedule("every: Exponential(mean: \"lag\"), from: \"1s\", count: 1_000_000");
-    let (mean, min, max) = (ms(5), Span::ZERO, None);
-    let repeated = Schedule::Repeated {
-        every: Interval::Drawn(Delay::Exponential { mean, min, max }),
+    let (mean, min, max) = (ms(5), SimDuration::ZERO, None);
+    let repeated = RequestSchedule::Repeated {
+        every: RequestInterval::Random(Delay::Exponential { mean, min, max }),
         ramp: None,
         from: ms(1000),
         until: None,
@@ -283,19 +292,19 @@ fn a_job_is_repeated_after_a_period_or_after_gaps_of_a_law() {
     assert_eq!(drawn.schedule, repeated);
     let text = r#"(every: Exponential(mean: "5ms", min: "0s"), from: "1s", count: 1000000, numbered: true, node: 0, do: Multicast("x"))"#;
     assert_eq!(drawn.text, text);
-    let set = with(
+    let set = scenario_with(
         "workload: [(every: Pareto(scale: \"1ms\", shape: 2), until: \"1s\", node: 0, do: Multicast(\"x\"))],",
     );
-    let attempt = Attempt::of(&set)
+    let fixture = Fixture::of(&set)
         .set("workload.0.every.scale=\"7ms\"")
         .set("workload.0.count=3");
-    let job = attempt.scenario().workload[0].clone();
+    let job = fixture.scenario().workload[0].clone();
     assert!(job.text.contains("scale: \"7ms\""), "{}", job.text);
     assert!(job.text.contains("count: 3"), "{}", job.text);
 }
 
 #[test]
-fn statistics_are_read_in_thousandths() {
+fn percentiles_are_parsed_as_thousandths() {
     use Statistic::{Max, Mean, Min, Percentile};
     for (word, expected) in [
         ("min", Min),
@@ -307,11 +316,13 @@ fn statistics_are_read_in_thousandths() {
         ("p99", Percentile(990)),
         ("p999", Percentile(999)),
     ] {
-        let sentence = format!("{word}(delivery_latency) <= 5ms");
-        let scenario = Attempt::of(EAGER_SENDER_CRASH).expect(&sentence).scenario();
-        let asked = scenario.expect.last().map(|last| last.sentence.clone());
-        let Some(Sentence::Metric { term, .. }) = asked else {
-            panic!("{asked:?}")
+        let assertion = format!("{word}(delivery_latency) <= 5ms");
+        let scenario = Fixture::of(EAGER_SENDER_CRASH)
+            .expect(&assertion)
+            .scenario();
+        let parsed = scenario.expect.last().map(|last| last.kind.clone());
+        let Some(AssertionKind::Metric { term, .. }) = parsed else {
+            panic!("{parsed:?}")
         };
         assert_eq!(term.statistic, Some(expected), "{word}");
     }
@@ -345,7 +356,10 @@ fn every_field_is_described() {
         find("scenario.protocol.PushGossip.do.Multicast.payload").kind,
         "text"
     );
-    assert_eq!(find("scenario.workload.at").doc, "when, since the start");
+    assert_eq!(
+        find("scenario.workload.at").doc,
+        "Time since the start of the run"
+    );
     assert_eq!(find("scenario.workload.every").options.len(), 8);
     assert_eq!(
         find("scenario.workload.every.Exponential.mean").kind,
@@ -359,18 +373,18 @@ fn every_field_is_described() {
 }
 
 #[test]
-fn attributes_marks_and_line_ends_of_editors_are_no_matter() {
+fn ignores_attributes_bom_and_crlf() {
     let text =
         format!("\u{feff}#![type = \"a.b\"]\n// hi\n{EAGER_SENDER_CRASH}").replace('\n', "\r\n");
-    assert_eq!(Attempt::of(&text).scenario().nodes, 5);
+    assert_eq!(Fixture::of(&text).scenario().nodes, 5);
 }
 
 #[test]
-fn what_is_left_out_leaves_the_numbers_of_the_others() {
-    let text = with(
+fn removing_a_fault_preserves_other_indexes() {
+    let text = scenario_with(
         "faults: [Crash(node: 0, at: \"1ms\"), Crash(node: 1, at: \"2ms\"), Crash(node: 2, at: \"3ms\")], stop: (at: \"9s\"),",
     );
-    let scenario = Attempt::of(&text)
+    let scenario = Fixture::of(&text)
         .set("faults[2].node=1")
         .without("faults[1]")
         .without("stop.at")
@@ -378,8 +392,8 @@ fn what_is_left_out_leaves_the_numbers_of_the_others() {
     let numbers: Vec<_> = scenario.faults.iter().map(|fault| fault.index).collect();
     assert_eq!(numbers, [0, 2]);
     assert!(scenario.faults[1].text.contains("node: 1"));
-    assert_eq!(scenario.stop.at, Span::from_secs(60));
-    let short = Attempt::of(&text).without("faults[3]").short();
+    assert_eq!(scenario.stop.at, SimDuration::from_secs(60));
+    let short = Fixture::of(&text).without("faults[3]").short();
     assert_eq!(
         short,
         ["--without:1:8: error[S101]: `faults` has no item `3`"]
@@ -387,56 +401,56 @@ fn what_is_left_out_leaves_the_numbers_of_the_others() {
 }
 
 #[test]
-fn who_takes_a_field_for_a_parameter_is_told_its_path() {
-    let attempt = Attempt::of(EAGER_SENDER_CRASH)
+fn field_passed_as_parameter_suggests_set_flag() {
+    let fixture = Fixture::of(EAGER_SENDER_CRASH)
         .param("loss=0.2")
         .param("x=1");
-    let notes: Vec<_> = attempt
+    let notes: Vec<_> = fixture
         .read()
-        .problems
+        .diagnostics
         .iter()
-        .filter_map(|problem| problem.notes.last().cloned())
+        .filter_map(|diagnostic| diagnostic.notes.last().cloned())
         .collect();
     assert_eq!(
         notes,
         [
-            "that is a field: `--set network.loss=0.2`",
-            "a field is set with its path: `--set network.loss=0.2`"
+            "this is a field; use `--set network.loss=0.2`",
+            "to set a field, use its path: `--set network.loss=0.2`"
         ]
     );
 }
 
 #[test]
-fn a_promise_to_some_nodes_names_them_as_a_fault_does() {
-    let sentence = |nodes: &str| {
-        let text = with(&format!(
+fn assertion_scope_accepts_node_ranges() {
+    let assertion = |nodes: &str| {
+        let text = scenario_with(&format!(
             "expect: [\"for nodes {nodes}: always no_duplication\"]"
         ));
-        let scenario = Attempt::of(&text).scenario();
-        format!("{:?}", scenario.expect[0].sentence)
+        let scenario = Fixture::of(&text).scenario();
+        format!("{:?}", scenario.expect[0].kind)
     };
-    let expected = sentence("[0, 1, 2]");
+    let expected = assertion("[0, 1, 2]");
     for nodes in ["[0..2]", "[0..=2]", "[0-2]", "0..2", "[1, 0..2, 2]"] {
-        assert_eq!(sentence(nodes), expected, "{nodes}");
+        assert_eq!(assertion(nodes), expected, "{nodes}");
     }
 }
 
-/// Nobody lists billions of nodes while it is not known how many there are.
+/// A huge node range must not be expanded when the cluster size is unknown.
 #[test]
-fn nodes_of_a_cluster_without_a_size_are_not_listed() {
+fn node_range_is_not_expanded_without_cluster_size() {
     let text = r#"(name: "s", nodes: "x", protocol: EagerMulticast,
         expect: ["for nodes [0..=4000000000]: always no_duplication"])"#;
-    let found = Attempt::of(text).short();
+    let found = Fixture::of(text).short();
     assert_eq!(found.len(), 1, "{found:#?}");
-    assert!(found[0].contains("`x` is neither a parameter nor a function"));
+    assert!(found[0].contains("unknown parameter or function `x`"));
 }
 
-/// Both ends belong to a range of nodes, however it is written.
+/// A node range includes both bounds in every notation.
 #[test]
-fn nodes_are_ranges_in_every_usual_form() {
+fn node_ranges_accept_all_notations() {
     let resolved = |nodes: &str| {
-        let text = with(&format!("faults: [Crash(node: {nodes}, at: \"1ms\")]"));
-        Attempt::of(&text).scenario().resolved()
+        let text = scenario_with(&format!("faults: [Crash(node: {nodes}, at: \"1ms\")]"));
+        Fixture::of(&text).scenario().resolved()
     };
     let expected = resolved("1..=3");
     assert!(expected.contains("node: 1..=3"), "{expected}");
@@ -445,16 +459,14 @@ fn nodes_are_ranges_in_every_usual_form() {
     }
     assert_eq!(resolved("[0..2, 4]"), resolved("[0, 1, 2, 4]"));
     assert_eq!(resolved("\"3-1\""), resolved("2"));
-    let text = with("faults: [Crash(node: 0..5, at: \"1ms\")]");
+    let text = scenario_with("faults: [Crash(node: 0..5, at: \"1ms\")]");
     assert_eq!(
-        Attempt::of(&text).short(),
-        [
-            "test.ron:3:26: error[S120]: node 5 does not exist (both ends belong to a range: write it like this)"
-        ]
+        Fixture::of(&text).short(),
+        ["test.ron:3:26: error[S120]: node 5 does not exist (ranges include their upper bound)"]
     );
-    let text = with("stop: (memory: \"100B\")");
+    let text = scenario_with("stop: (memory: \"100B\")");
     assert_eq!(
-        Attempt::of(&text).short(),
-        ["test.ron:3:5: error[S105]: 5 nodes do not fit into 100B"]
+        Fixture::of(&text).short(),
+        ["test.ron:3:5: error[S105]: 5 nodes exceed the memory limit of 100B"]
     );
 }

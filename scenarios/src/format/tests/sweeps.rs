@@ -1,23 +1,23 @@
-//! Axes and expectations of sweeps: what they mean, and what is said of those that mean nothing.
+//! Tests of sweep axes and sweep assertions, and of their diagnostics.
 
 use super::*;
 
-/// A scenario with two parameters, and this `sweep`.
-fn sweeping(sweep: &str) -> String {
-    with(&format!(
+/// Returns a scenario with three parameters and the given `sweep`.
+fn with_sweep(sweep: &str) -> String {
+    scenario_with(&format!(
         "params: {{ \"n\": 5, \"k\": 2, \"mode\": \"ring\" }}, sweep: ({sweep}),"
     ))
 }
 
 fn values(axis: &str) -> Vec<String> {
-    let scenario = Attempt::of(&sweeping(&format!("vary: {{ \"n\": {axis} }}"))).scenario();
+    let scenario = Fixture::of(&with_sweep(&format!("vary: {{ \"n\": {axis} }}"))).scenario();
     let axis = &scenario.sweep.axes[0];
     assert_eq!(axis.name, "n");
     axis.values.iter().map(ToString::to_string).collect()
 }
 
 #[test]
-fn an_axis_is_a_list_a_pattern_or_so_many_values_between_two() {
+fn axis_accepts_lists_progressions_and_spaced_values() {
     for (axis, expected) in [
         ("[4, 8, 16..=64]", "4 8 16 32 64"),
         ("[4, 8, 16..=100]", "4 8 16 32 64"),
@@ -49,11 +49,11 @@ fn an_axis_is_a_list_a_pattern_or_so_many_values_between_two() {
 }
 
 #[test]
-fn a_text_that_looks_like_a_range_is_a_text_among_texts() {
-    let text = with(
+fn string_parameter_is_not_parsed_as_range() {
+    let text = scenario_with(
         "params: { \"rack\": \"1-2\" }, sweep: (vary: { \"rack\": [\"1-2\", \"1-3\", \"b\"] }),",
     );
-    let scenario = Attempt::of(&text).scenario();
+    let scenario = Fixture::of(&text).scenario();
     let values = scenario.sweep.axes[0].values.iter();
     let values: Vec<String> = values.map(ToString::to_string).collect();
     assert_eq!(values, ["1-2", "1-3", "b"]);
@@ -61,19 +61,19 @@ fn a_text_that_looks_like_a_range_is_a_text_among_texts() {
 }
 
 #[test]
-fn the_command_line_needs_no_brackets_and_has_the_last_word() {
-    let file = sweeping("vary: { \"n\": [1, 2], \"k\": 0..=1 }, seeds: 3");
+fn command_line_axes_need_no_brackets_and_take_precedence() {
+    let file = with_sweep("vary: { \"n\": [1, 2], \"k\": 0..=1 }, seeds: 3");
     let axes = |arguments: &[&str]| -> Vec<String> {
-        let mut attempt = Attempt::of(&file);
+        let mut fixture = Fixture::of(&file);
         for argument in arguments {
-            let source = attempt.sources.add("-s", *argument);
-            attempt.overrides.axes.push(source);
+            let source = fixture.sources.add("-s", *argument);
+            fixture.overrides.axes.push(source);
         }
-        let shown = |axis: &Axis| {
+        let shown = |axis: &SweepAxis| {
             let values: Vec<String> = axis.values.iter().map(ToString::to_string).collect();
             format!("{}={}", axis.name, values.join(","))
         };
-        attempt.scenario().sweep.axes.iter().map(shown).collect()
+        fixture.scenario().sweep.axes.iter().map(shown).collect()
     };
     assert_eq!(axes(&[]), ["n=1,2", "k=0,1"]);
     assert_eq!(axes(&["n=4, 8,16..=64"]), ["n=4,8,16,32,64", "k=0,1"]);
@@ -86,204 +86,209 @@ fn the_command_line_needs_no_brackets_and_has_the_last_word() {
         ["n=1,2", "k=0,1,2"]
     );
     for seeds in ["100..119", "100-119", "[100..=119]", "\"100-119\""] {
-        let attempt = Attempt::of(&file).set(&format!("sweep.seeds={seeds}"));
-        let seeds = attempt.scenario().sweep.seeds;
-        assert_eq!(seeds, Seeds::Given((100..=119).collect()));
+        let fixture = Fixture::of(&file).set(&format!("sweep.seeds={seeds}"));
+        let seeds = fixture.scenario().sweep.seeds;
+        assert_eq!(seeds, SweepSeeds::Explicit((100..=119).collect()));
     }
     for seeds in ["9,1,5..6", "[9, 1, 5..=6]", "[9, 1, 5, 6]"] {
-        let attempt = Attempt::of(&file).set(&format!("sweep.seeds={seeds}"));
-        let seeds = attempt.scenario().sweep.seeds;
-        assert_eq!(seeds, Seeds::Given(vec![9, 1, 5, 6]));
+        let fixture = Fixture::of(&file).set(&format!("sweep.seeds={seeds}"));
+        let seeds = fixture.scenario().sweep.seeds;
+        assert_eq!(seeds, SweepSeeds::Explicit(vec![9, 1, 5, 6]));
     }
     assert_eq!(axes(&["n=4-6", "k=0..1"]), ["n=4,5,6", "k=0,1"]);
-    let attempt = Attempt::of(&file)
+    let fixture = Fixture::of(&file)
         .set("sweep.seeds=100..=119")
         .set("sweep.vary.n=[9]");
-    let sweep = attempt.scenario().sweep;
+    let sweep = fixture.scenario().sweep;
     assert_eq!(
         (sweep.seeds.clone(), sweep.seeds.count()),
-        (Seeds::Given((100..=119).collect()), 20)
+        (SweepSeeds::Explicit((100..=119).collect()), 20)
     );
     assert_eq!(sweep.axes[0].values, [Value::Number(9.0)]);
 }
 
 #[test]
-fn mistakes_in_a_sweep_are_shown_where_they_are() {
+fn rejects_invalid_sweeps() {
     for (sweep, expected) in [
         (
             "vary: { \"n\": [4, 8, 16..=1] }",
-            "S140]: this range holds nothing",
+            "S140]: this range is empty",
         ),
         (
             "vary: { \"n\": [4, 8..=16] }",
-            "S140]: a pattern needs three terms",
+            "S140]: a progression requires three terms",
         ),
         (
             "vary: { \"n\": [1, 2, 5..=9] }",
-            "S140]: this pattern does not say how to go on (list the values one by one)",
+            "S140]: cannot infer the step of this range (list the values explicitly)",
         ),
         (
             "vary: { \"n\": [3, 3, 3..=9] }",
-            "S140]: this pattern does not say how to go on (list the values one by one)",
+            "S140]: cannot infer the step of this range (list the values explicitly)",
         ),
         (
             "vary: { \"n\": [\"a\", 1..=3] }",
-            "S140]: a pattern goes on with numbers",
+            "S140]: a range can only follow numbers with the same unit",
         ),
         (
             "vary: { \"n\": 0..=20000 }",
-            "S140]: an axis takes at most 10000 values",
+            "S140]: an axis can have at most 10000 values",
         ),
-        ("vary: { \"n\": [] }", "S140]: an axis needs values"),
+        (
+            "vary: { \"n\": [] }",
+            "S140]: an axis requires at least one value",
+        ),
         (
             "vary: { \"n\": Lin(0, 1) }",
-            "S140]: write `Lin(from, to, count)`",
+            "S140]: expected `Lin(from, to, count)`",
         ),
         (
             "vary: { \"n\": Lin(0, 1, 1) }",
-            "S140]: the count of an axis is a whole number from 2 to 10000",
+            "S140]: the count of an axis must be an integer from 2 to 10000",
         ),
         (
             "vary: { \"n\": Log(0, 1, 3) }",
-            "S140]: a logarithmic axis has no zero",
+            "S140]: the bounds of a logarithmic axis must be positive",
         ),
         (
             "vary: { \"n\": Exp(0, 1, 3) }",
-            "S140]: `n` has no values to take",
+            "S140]: invalid axis for `n`",
         ),
         (
             "vary: { \"n\": [[1]] }",
-            "S140]: `n` cannot take this value",
+            "S140]: invalid value for axis `n`",
         ),
         (
             "vary: { \"n\": [1, 2, 1] }",
-            "S106]: `n` takes the value 1 twice",
+            "S106]: axis `n` contains the value 1 twice",
         ),
         (
             "vary: { \"modes\": [1] }",
-            "S102]: there is no parameter `modes` (did you mean `mode`?)",
+            "S102]: unknown parameter `modes` (did you mean `mode`?)",
         ),
         (
             "vary: [1]",
-            "S104]: `vary` has to be a map, `{ \"n\": [4, 8, 16..=64] }`",
+            "S104]: `vary` must be a map, `{ \"n\": [4, 8, 16..=64] }`",
         ),
         (
             "vary: { \"n\": [1, 2], \"k\": [1] }, zip: [\"n\", \"k\"]",
-            "S140]: axes that go together have equally many values",
+            "S140]: zipped axes must have the same number of values",
         ),
         (
             "vary: { \"n\": [1, 2] }, zip: [\"n\", \"k\"]",
-            "S102]: there is no axis `k`",
+            "S102]: unknown axis `k`",
         ),
         (
             "where: \"k + n\"",
-            "S112]: `where` asks for something true or false",
+            "S112]: `where` requires a Boolean expression",
         ),
         (
             "where: \"k < m\"",
-            "S112]: `m` is neither a parameter nor a function",
+            "S112]: unknown parameter or function `m`",
         ),
         (
             "measure: [\"mesages\"]",
-            "S130]: `mesages` is no metric (did you mean `messages`?)",
+            "S130]: `mesages` is not a metric (did you mean `messages`?)",
         ),
         (
             "theory: { \"mesages\": \"n\" }",
-            "S130]: `mesages` is no metric (did you mean `messages`?)",
+            "S130]: `mesages` is not a metric (did you mean `messages`?)",
         ),
         (
             "theory: { \"messages\": \"n < 3\" }",
-            "S140]: this is nothing that theory could say",
+            "S140]: invalid prediction",
         ),
         (
             "theory: { \"messages\": [(3, 2), 4] }",
-            "S140]: this is nothing that theory could say",
+            "S140]: invalid prediction",
         ),
         (
             "theory: { \"delivery_latency\": \"n\" }",
-            "S130]: `theory` is about figures of which a run has one, not `delivery_latency`",
+            "S130]: `theory` does not support the metric `delivery_latency`",
         ),
         (
             "theory: [1]",
-            "S104]: `theory` has to be a map, `{ \"messages\": \"n*(n-1)\" }`",
+            "S104]: `theory` must be a map, `{ \"messages\": \"n*(n-1)\" }`",
         ),
         ("seeds: 0", "S105]: `seeds` is out of range"),
-        ("seeds: 5..=3", "S140]: these are no seeds"),
-        ("seeds: [5, 5]", "S140]: these are no seeds"),
+        ("seeds: 5..=3", "S140]: invalid list of seeds"),
+        ("seeds: [5, 5]", "S140]: invalid list of seeds"),
         (
             "sneeds: 5",
             "S101]: `sweep` has no field `sneeds` (did you mean `seeds`?)",
         ),
         (
             "expect: [\"messages <= 3\"]",
-            "S141]: this is not an expectation of a sweep",
+            "S141]: invalid sweep assertion",
         ),
         (
             "expect: [\"mean(messages)\"]",
-            "S141]: this is not an expectation of a sweep",
+            "S141]: invalid sweep assertion",
         ),
         (
             "expect: [\"mean(messages) <= 5ms\"]",
-            "S141]: this is not an expectation of a sweep",
+            "S141]: invalid sweep assertion",
         ),
         (
             "expect: [\"mean(delivery_latency) <= 5ms\"]",
-            "S141]: this is not an expectation of a sweep",
+            "S141]: invalid sweep assertion",
         ),
         (
             "expect: [\"mean(p99(delivery_latency)) <= 5\"]",
-            "S141]: this is not an expectation of a sweep",
+            "S141]: invalid sweep assertion",
         ),
         (
             "expect: [\"mean(p98(delivery_latency)) <= 5ms\"]",
-            "S141]: this is not an expectation of a sweep",
+            "S141]: invalid sweep assertion",
         ),
         (
             "expect: [\"mean(p99(messages)) <= 5\"]",
-            "S141]: this is not an expectation of a sweep",
+            "S141]: invalid sweep assertion",
         ),
         (
             "expect: [\"mean(mesages) <= 5\"]",
-            "S130]: `mesages` is no metric (did you mean `messages`?)",
+            "S130]: `mesages` is not a metric (did you mean `messages`?)",
         ),
         (
             "expect: [\"mean(messages) <= m\"]",
-            "S112]: `m` is neither a parameter nor a function",
+            "S112]: unknown parameter or function `m`",
         ),
         (
             "expect: [\"mean(messages) <= n where k\"]",
-            "S112]: `where` asks for something true or false",
+            "S112]: `where` requires a Boolean expression",
         ),
         (
             "expect: [\"exponent(messages) in 1 .. 2\"]",
-            "S141]: this is not an expectation of a sweep",
+            "S141]: invalid sweep assertion",
         ),
         (
             "expect: [\"exponent(messages, m) in 1 .. 2\"]",
-            "S102]: there is no parameter `m`",
+            "S102]: unknown parameter `m`",
         ),
         (
             "expect: [\"exponent(messages, n) in 1\"]",
-            "S141]: this is not an expectation of a sweep",
+            "S141]: invalid sweep assertion",
         ),
         (
             "expect: [\"exponent(messages, n) < 1\"]",
-            "S141]: this is not an expectation of a sweep",
+            "S141]: invalid sweep assertion",
         ),
     ] {
-        let problems = Attempt::of(&sweeping(sweep)).short();
-        let [problem] = &problems[..] else {
-            panic!("{sweep}: {problems:?}");
+        let diagnostics = Fixture::of(&with_sweep(sweep)).short();
+        let [diagnostic] = &diagnostics[..] else {
+            panic!("{sweep}: {diagnostics:?}");
         };
-        let said = problem.split_once("error[").map_or("", |(_, said)| said);
-        assert_eq!(said, expected, "{sweep}");
+        let message = diagnostic
+            .split_once("error[")
+            .map_or("", |(_, message)| message);
+        assert_eq!(message, expected, "{sweep}");
     }
 }
 
 #[test]
-fn the_place_of_a_mistake_is_exact() {
-    let text = sweeping("expect: [\"exponent(messages, m) in 1 .. 2\"]");
-    let human = Attempt::of(&text).human();
+fn error_location_is_exact() {
+    let text = with_sweep("expect: [\"exponent(messages, m) in 1 .. 2\"]");
+    let human = Fixture::of(&text).human();
     assert!(
         human.contains("                                   ^ unknown parameter")
             || human.contains("^ unknown parameter"),
@@ -293,62 +298,68 @@ fn the_place_of_a_mistake_is_exact() {
         .lines()
         .nth(2)
         .and_then(|line| line.find(", m)"))
-        .expect("there")
+        .expect("line 3 contains the assertion")
         + 3;
     assert!(human.contains(&format!("test.ron:3:{column}")), "{human}");
 }
 
-/// A sweep is nothing to a single run: neither its scenario nor its resolved text knows of it.
+/// The `sweep` field affects neither the scenario of a single run nor its resolved text.
 #[test]
-fn a_single_run_takes_no_notice() {
-    let plain =
-        Attempt::of(&with("params: { \"n\": 5, \"k\": 2, \"mode\": \"ring\" },")).scenario();
-    let sweeping = Attempt::of(&sweeping(
+fn single_run_ignores_sweep() {
+    let plain = Fixture::of(&scenario_with(
+        "params: { \"n\": 5, \"k\": 2, \"mode\": \"ring\" },",
+    ))
+    .scenario();
+    let fixture = Fixture::of(&with_sweep(
         "vary: { \"n\": [1, 2] }, seeds: 3, expect: [\"mean(messages) <= n\"]",
     ));
-    let scenario = sweeping.scenario();
+    let scenario = fixture.scenario();
     assert_eq!(scenario.resolved(), plain.resolved());
-    assert_eq!(facts(&scenario), facts(&plain));
+    assert_eq!(contents(&scenario), contents(&plain));
     assert_eq!(scenario.sweep.expect[0].text, "mean(messages) <= n");
 }
 
 #[test]
-fn points_that_are_not_meant_are_known_before_they_are_read() {
-    let attempt = Attempt::of(&sweeping("vary: { \"n\": [1, 2] }"));
-    let meant = |attempt: &Attempt, condition: &str| {
-        is_meant(
-            &attempt.sources,
-            attempt.file,
-            &attempt.overrides,
+fn where_condition_filters_points_before_they_are_read() {
+    let fixture = Fixture::of(&with_sweep("vary: { \"n\": [1, 2] }"));
+    let is_included = |fixture: &Fixture, condition: &str| {
+        includes_point(
+            &fixture.sources,
+            fixture.file,
+            &fixture.overrides,
             condition,
         )
     };
-    assert_eq!(meant(&attempt, "k < n"), Ok(true));
-    let attempt = attempt.param("n=2");
-    assert_eq!(meant(&attempt, "k < n"), Ok(false));
-    let problems = meant(&attempt, "k / (n - 2) > 1").expect_err("divides by zero");
-    assert_eq!(problems[0].code, Code::S112);
+    assert_eq!(is_included(&fixture, "k < n"), Ok(true));
+    let fixture = fixture.param("n=2");
+    assert_eq!(is_included(&fixture, "k < n"), Ok(false));
+    let diagnostics =
+        is_included(&fixture, "k / (n - 2) > 1").expect_err("the condition divides by zero");
+    assert_eq!(diagnostics[0].code, Code::S112);
 }
 
-/// Whatever becomes of a sound sweep, reading it ends with a scenario or with problems.
+/// Any corruption of a valid sweep yields a scenario or diagnostics, and never a panic.
 #[test]
-fn no_damage_to_a_sweep_is_a_panic() {
-    let sound = "vary: { \"n\": [4, 8, 16..=64], \"k\": Log(1, 9, 3), \"mode\": [\"ring\"] }, zip: [\"n\"], where: \"k < n\", seeds: 1..=3, \
+fn corrupted_sweep_never_panics() {
+    let valid = "vary: { \"n\": [4, 8, 16..=64], \"k\": Log(1, 9, 3), \"mode\": [\"ring\"] }, zip: [\"n\"], where: \"k < n\", seeds: 1..=3, \
                  expect: [\"exponent(messages, n) in 1.9 .. 2.1 where k > 1\", \"p05(p99(delivery_latency)) <= 5ms\"]";
-    assert_eq!(Attempt::of(&sweeping(sound)).short(), Vec::<String>::new());
-    let tried = |sweep: &str| {
-        let reading = Attempt::of(&sweeping(sweep)).read();
+    assert_eq!(
+        Fixture::of(&with_sweep(valid)).short(),
+        Vec::<String>::new()
+    );
+    let check = |sweep: &str| {
+        let result = Fixture::of(&with_sweep(sweep)).read();
         assert!(
-            reading.scenario.is_some() || !reading.problems.is_empty(),
+            result.scenario.is_some() || !result.diagnostics.is_empty(),
             "{sweep}"
         );
     };
-    for at in 0..sound.len() {
-        tried(&sound[..at]);
+    for at in 0..valid.len() {
+        check(&valid[..at]);
         for other in [
             "", "(", "]", "\"", ".", "..", "-", "9", "e", ",", "é", " where ",
         ] {
-            tried(&format!("{}{other}{}", &sound[..at], &sound[at + 1..]));
+            check(&format!("{}{other}{}", &valid[..at], &valid[at + 1..]));
         }
     }
 }

@@ -1,120 +1,126 @@
-//! DOT, the language of Graphviz: `graph { a -- b [weight=3] }`, `digraph { a -> b -> {c d} }`. Subgraphs are read as if their
-//! brackets were not there, but for those at the end of an edge.
+//! Parser for Graphviz DOT: `graph { a -- b [weight=3] }`, `digraph { a -> b -> {c d} }`. Subgraphs are flattened,
+//! unless they are an endpoint of an edge.
 
 use std::collections::BTreeSet;
 
-use super::words::{Word, first_words, words};
-use super::{Impossible, Listed, at, edge_weight, is_weight, shown, weight};
+use super::lexer::{Token, first_tokens, tokenize};
+use super::{ParsedGraph, TopologyError, edge_weight, line_error, sanitize, weight, weight_rank};
 
 /// Maximum number of edges that statements such as `{a b} -- {c d}` may expand to in one file. The expansion is quadratic in the
 /// file size, so it has a lower limit than edges that are listed individually.
 const EXPANDED_EDGES_MAX: usize = 1_000_000;
 
-/// Does the text look like DOT?
-pub(super) fn is_it(text: &str) -> bool {
-    let words = first_words(text, 4);
-    let begins = words
+/// Returns whether the text looks like DOT.
+pub(super) fn detect(text: &str) -> bool {
+    let tokens = first_tokens(text, 4);
+    let begins = tokens
         .iter()
-        .position(|word| word.is("graph") || word.is("digraph"));
-    begins.is_some_and(|place| {
-        let before = &words[..place];
-        let open = words[place + 1..].iter().take(2).any(|word| word.is("{"));
-        open && before.iter().all(|word| word.is("strict"))
+        .position(|token| token.is("graph") || token.is("digraph"));
+    begins.is_some_and(|index| {
+        let before = &tokens[..index];
+        let open = tokens[index + 1..]
+            .iter()
+            .take(2)
+            .any(|token| token.is("{"));
+        open && before.iter().all(|token| token.is("strict"))
     })
 }
 
-/// Reads a graph.
-pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
-    let words = words(text);
-    let mut listed = Listed {
-        directed: words.iter().any(|word| word.is("digraph")),
-        ..Listed::default()
+/// Parses a DOT graph.
+pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
+    let tokens = tokenize(text);
+    let mut parsed = ParsedGraph {
+        directed: tokens.iter().any(|token| token.is("digraph")),
+        ..ParsedGraph::default()
     };
-    let open = words.iter().position(|word| word.is("{")).unwrap_or(0);
-    let mut at_word = open + 1;
+    let open = tokens.iter().position(|token| token.is("{")).unwrap_or(0);
+    let mut cursor = open + 1;
     let mut depth = 1;
-    let source_groups = source_groups(&words);
+    let source_groups = source_groups(&tokens);
     let mut expanded = 0;
-    while let Some(word) = words.get(at_word) {
-        at_word += 1;
-        if source_groups.contains(&(at_word - 1)) {
-            at_word -= 1;
-            statement(&words, &mut at_word, &mut listed, &mut expanded)?;
-        } else if word.is("{") {
+    while let Some(token) = tokens.get(cursor) {
+        cursor += 1;
+        if source_groups.contains(&(cursor - 1)) {
+            cursor -= 1;
+            statement(&tokens, &mut cursor, &mut parsed, &mut expanded)?;
+        } else if token.is("{") {
             depth += 1;
-        } else if word.is("}") {
+        } else if token.is("}") {
             depth -= 1;
             if depth == 0 {
-                return match words[at_word..].iter().find(|word| !word.is(";")) {
-                    Some(extra) => Err(at(
+                return match tokens[cursor..].iter().find(|token| !token.is(";")) {
+                    Some(extra) => Err(line_error(
                         extra.line,
                         "text after the end of the graph; a file can hold only one graph",
                     )),
-                    None => Ok(listed),
+                    None => Ok(parsed),
                 };
             }
-        } else if word.is("subgraph") {
-            // Its name, if it has one, is no node.
-            at_word += usize::from(words.get(at_word).is_some_and(|next| !next.is("{")));
-        } else if word.is("graph") || word.is("node") || word.is("edge") {
-            let defaults = attributes(&words, &mut at_word)?;
-            if word.is("edge")
+        } else if token.is("subgraph") {
+            // Skip the optional subgraph name, which is not a node.
+            cursor += usize::from(tokens.get(cursor).is_some_and(|next| !next.is("{")));
+        } else if token.is("graph") || token.is("node") || token.is("edge") {
+            let defaults = attributes(&tokens, &mut cursor)?;
+            if token.is("edge")
                 && defaults
                     .iter()
-                    .any(|(key, text)| is_weight(key).is_some() && weight(key, text).is_some())
+                    .any(|(key, text)| weight_rank(key).is_some() && weight(key, text).is_some())
             {
-                return Err(at(
-                    word.line,
+                return Err(line_error(
+                    token.line,
                     "default edge weights are not supported; write the weight on each edge",
                 ));
             }
-        } else if words.get(at_word).is_some_and(|next| next.is("=")) {
-            at_word += 2;
-        } else if !(word.is(";") || word.is(",")) {
-            at_word -= 1;
-            statement(&words, &mut at_word, &mut listed, &mut expanded)?;
+        } else if tokens.get(cursor).is_some_and(|next| next.is("=")) {
+            cursor += 2;
+        } else if !(token.is(";") || token.is(",")) {
+            cursor -= 1;
+            statement(&tokens, &mut cursor, &mut parsed, &mut expanded)?;
         }
     }
-    let line = words.last().map_or(1, |word| word.line);
-    Err(at(line, "the graph has no end, expected `}`"))
+    let line = tokens.last().map_or(1, |token| token.line);
+    Err(line_error(line, "unterminated graph, expected `}`"))
 }
 
 /// Parses a node or a chain of edges with its attributes. `expanded` counts toward [`EXPANDED_EDGES_MAX`].
 fn statement(
-    words: &[Word],
-    at_word: &mut usize,
-    listed: &mut Listed,
+    tokens: &[Token],
+    cursor: &mut usize,
+    parsed: &mut ParsedGraph,
     expanded: &mut usize,
-) -> Result<(), Impossible> {
-    let (start, line) = (*at_word, words[*at_word].line);
-    let mut chain = vec![end(words, at_word)?];
-    while words
-        .get(*at_word)
-        .is_some_and(|word| word.is("--") || word.is("->"))
+) -> Result<(), TopologyError> {
+    let (start, line) = (*cursor, tokens[*cursor].line);
+    let mut chain = vec![endpoint(tokens, cursor)?];
+    while tokens
+        .get(*cursor)
+        .is_some_and(|token| token.is("--") || token.is("->"))
     {
-        if words[*at_word].is("->") != listed.directed {
-            return Err(at(line, "use `--` in a `graph` and `->` in a `digraph`"));
+        if tokens[*cursor].is("->") != parsed.directed {
+            return Err(line_error(
+                line,
+                "use `--` in a `graph` and `->` in a `digraph`",
+            ));
         }
-        *at_word += 1;
-        chain.push(end(words, at_word)?);
+        *cursor += 1;
+        chain.push(endpoint(tokens, cursor)?);
     }
-    let is_comma = |index: usize| words.get(index).is_some_and(|word| word.is(","));
-    let is_node_list = is_comma(start - 1) || is_comma(*at_word);
+    let is_comma = |index: usize| tokens.get(index).is_some_and(|token| token.is(","));
+    let is_node_list = is_comma(start - 1) || is_comma(*cursor);
     if chain.len() > 1 && is_node_list {
-        return Err(at(
+        return Err(line_error(
             line,
             "a list of nodes next to an edge is not supported; write `{a b} -- c`, and separate statements with `;`",
         ));
     }
-    let said = attributes(words, at_word)?;
+    let attrs = attributes(tokens, cursor)?;
     match &chain[..] {
         [alone] => {
             for node in alone {
-                listed.node(node);
+                parsed.add_node(node);
             }
         }
         chain => {
-            let weight = edge_weight(&said, line)?;
+            let weight = edge_weight(&attrs, line)?;
             for ends in chain.windows(2) {
                 let (sources, targets) = (ends[0].len(), ends[1].len());
                 if sources > 1 && targets > 1 {
@@ -125,22 +131,22 @@ fn statement(
                         "edges between groups (here {sources} × {targets} nodes) expand to more than {EXPANDED_EDGES_MAX} edges; \
                          use smaller groups or list the edges individually"
                     );
-                    return Err(at(line, problem));
+                    return Err(line_error(line, problem));
                 }
-                listed.all_edges(&ends[0], &ends[1], weight);
+                parsed.add_all_edges(&ends[0], &ends[1], weight);
             }
         }
     }
     Ok(())
 }
 
-/// The nodes at one end of an edge: `a`, or `{b c}`.
-fn end(words: &[Word], at_word: &mut usize) -> Result<Vec<String>, Impossible> {
-    let missing = |line| at(line, "an edge has two ends, as in `a -- b`");
+/// Parses one endpoint of an edge, such as `a` or `{b c}`, and returns its nodes.
+fn endpoint(tokens: &[Token], cursor: &mut usize) -> Result<Vec<String>, TopologyError> {
+    let missing = |line| line_error(line, "an edge needs two endpoints, as in `a -- b`");
     let mut next = || {
-        let word = words.get(*at_word);
-        *at_word += 1;
-        word.ok_or_else(|| missing(words.last().map_or(1, |word| word.line)))
+        let token = tokens.get(*cursor);
+        *cursor += 1;
+        token.ok_or_else(|| missing(tokens.last().map_or(1, |token| token.line)))
     };
     let mut first = next()?;
     if first.is("subgraph") {
@@ -149,7 +155,7 @@ fn end(words: &[Word], at_word: &mut usize) -> Result<Vec<String>, Impossible> {
             first = next()?;
         }
         if !first.is("{") {
-            return Err(at(
+            return Err(line_error(
                 first.line,
                 "expected `{` and the nodes of this subgraph",
             ));
@@ -159,27 +165,27 @@ fn end(words: &[Word], at_word: &mut usize) -> Result<Vec<String>, Impossible> {
     if first.is("{") {
         loop {
             match next()? {
-                word if word.is("}") => break,
-                word if word.is(";") || word.is(",") => (),
-                word => nodes.push(name(word)?),
+                token if token.is("}") => break,
+                token if token.is(";") || token.is(",") => (),
+                token => nodes.push(name(token)?),
             }
         }
     } else {
         nodes.push(name(first)?);
     }
-    port(words, at_word);
+    skip_port(tokens, cursor);
     Ok(nodes)
 }
 
 /// Returns the index of every `{` whose matching `}` is followed by an edge operator.
-fn source_groups(words: &[Word]) -> BTreeSet<usize> {
+fn source_groups(tokens: &[Token]) -> BTreeSet<usize> {
     let (mut open, mut groups) = (Vec::new(), BTreeSet::new());
-    for (index, word) in words.iter().enumerate() {
-        if word.is("{") {
+    for (index, token) in tokens.iter().enumerate() {
+        if token.is("{") {
             open.push(index);
-        } else if word.is("}")
+        } else if token.is("}")
             && let Some(start) = open.pop()
-            && let Some(next) = words.get(index + 1)
+            && let Some(next) = tokens.get(index + 1)
             && (next.is("--") || next.is("->"))
         {
             groups.insert(start);
@@ -188,51 +194,54 @@ fn source_groups(words: &[Word]) -> BTreeSet<usize> {
     groups
 }
 
-fn name(word: &Word) -> Result<String, Impossible> {
-    let is_sign = !word.quoted
-        && !word
+fn name(token: &Token) -> Result<String, TopologyError> {
+    let is_punctuation = !token.quoted
+        && !token
             .text
             .starts_with(|c: char| c.is_alphanumeric() || "_-.".contains(c));
     let is_keyword = ["subgraph", "node", "edge", "graph", "--", "->"]
         .iter()
-        .any(|keyword| word.is(keyword));
+        .any(|keyword| token.is(keyword));
     if is_keyword {
         let problem = format!(
             "`{}`, expected a node; a group at the end of an edge can only list nodes",
-            word.text
+            token.text
         );
-        return Err(at(word.line, problem));
+        return Err(line_error(token.line, problem));
     }
-    match is_sign {
-        true => Err(at(
-            word.line,
-            format!("`{}`, expected a node", shown(&word.text)),
+    match is_punctuation {
+        true => Err(line_error(
+            token.line,
+            format!("`{}`, expected a node", sanitize(&token.text)),
         )),
-        false => Ok(word.text.clone()),
+        false => Ok(token.text.clone()),
     }
 }
 
-/// `a:port` is the node `a`.
-fn port(words: &[Word], at_word: &mut usize) {
-    while words.get(*at_word).is_some_and(|word| word.is(":")) {
-        *at_word += 2;
+/// Skips a port suffix: `a:port` refers to the node `a`.
+fn skip_port(tokens: &[Token], cursor: &mut usize) {
+    while tokens.get(*cursor).is_some_and(|token| token.is(":")) {
+        *cursor += 2;
     }
 }
 
-/// `[key=value, ..]`, if that stands here.
-fn attributes(words: &[Word], at_word: &mut usize) -> Result<Vec<(String, String)>, Impossible> {
+/// Parses any attribute lists `[key=value, ..]` at the current position.
+fn attributes(
+    tokens: &[Token],
+    cursor: &mut usize,
+) -> Result<Vec<(String, String)>, TopologyError> {
     let mut all = Vec::new();
-    while words.get(*at_word).is_some_and(|word| word.is("[")) {
-        let begin = words[*at_word].line;
-        let close = words[*at_word..].iter().position(|word| word.is("]"));
+    while tokens.get(*cursor).is_some_and(|token| token.is("[")) {
+        let begin = tokens[*cursor].line;
+        let close = tokens[*cursor..].iter().position(|token| token.is("]"));
         let Some(close) = close else {
-            return Err(at(begin, "this bracket is never closed"));
+            return Err(line_error(begin, "this bracket is never closed"));
         };
-        let inside = &words[*at_word + 1..*at_word + close];
+        let inside = &tokens[*cursor + 1..*cursor + close];
         for three in inside.windows(3).filter(|three| three[1].is("=")) {
             all.push((three[0].text.clone(), three[2].text.clone()));
         }
-        *at_word += close + 1;
+        *cursor += close + 1;
     }
     Ok(all)
 }

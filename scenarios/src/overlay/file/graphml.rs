@@ -1,27 +1,31 @@
-//! GraphML, as graph editors write it.
+//! Parser for GraphML, the XML format that graph editors export.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use roxmltree::{Document, Node};
 
-use super::{Impossible, Listed, WeightFormat, at, is_weight, parse_weight, shown};
+use super::{
+    ParsedGraph, TopologyError, WeightFormat, line_error, parse_weight, sanitize, weight_rank,
+};
 
 /// Maximum number of attributes on one element.
 const ATTRIBUTES_MAX: usize = 256;
 /// Maximum number of distinct namespace prefixes in a document.
 const PREFIXES_MAX: usize = 64;
 
-/// `roxmltree` reads it: a few thousand lines over `memchr`, with positions, without recursion, and it refuses the
-/// document types by which a small file can grow large.
-pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
+/// Parses a GraphML document.
+///
+/// Uses `roxmltree`, which is small (a few thousand lines on top of `memchr`), reports positions and does not recurse.
+/// It also rejects DTDs, which prevents entity expansion attacks.
+pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
     check_limits(text)?;
     let document = Document::parse(text).map_err(|error| {
-        let said = error.to_string();
-        let place = format!(" at {}", error.pos());
-        let said = said.strip_suffix(&place).unwrap_or(&said);
-        at(
+        let content = error.to_string();
+        let position = format!(" at {}", error.pos());
+        let content = content.strip_suffix(&position).unwrap_or(&content);
+        line_error(
             error.pos().row,
-            format!("no well-formed XML: {}", shown(said)),
+            format!("malformed XML: {}", sanitize(content)),
         )
     })?;
     let line = |node: Node| document.text_pos_at(node.range().start).row;
@@ -29,82 +33,82 @@ pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
     if root.tag_name().name() != "graphml" {
         let problem = format!(
             "`<{}>`, expected `<graphml>`",
-            shown(root.tag_name().name())
+            sanitize(root.tag_name().name())
         );
-        return Err(at(line(root), problem));
+        return Err(line_error(line(root), problem));
     }
     let mut graphs = root
         .descendants()
         .filter(|node| node.tag_name().name() == "graph");
     let graph = graphs
         .next()
-        .ok_or_else(|| at(line(root), "no `<graph>` in it, expected one"))?;
+        .ok_or_else(|| line_error(line(root), "missing `<graph>` element"))?;
     if let Some(second) = graphs.next() {
-        return Err(at(line(second), "a second `<graph>`, expected one"));
+        return Err(line_error(line(second), "more than one `<graph>` element"));
     }
 
-    let mut listed = Listed {
+    let mut parsed = ParsedGraph {
         directed: graph.attribute("edgedefault") == Some("directed"),
-        ..Listed::default()
+        ..ParsedGraph::default()
     };
     let mut known = BTreeSet::new();
     for node in children(graph, "node") {
-        let name = attribute(node, "id").map_err(|problem| at(line(node), problem))?;
+        let name = attribute(node, "id").map_err(|problem| line_error(line(node), problem))?;
         if !known.insert(name) {
-            let problem = format!("the node `{}` for the second time", shown(name));
-            return Err(at(line(node), problem));
+            let problem = format!("duplicate node `{}`", sanitize(name));
+            return Err(line_error(line(node), problem));
         }
-        listed.node(name);
+        parsed.add_node(name);
     }
 
     if let Some(hyper) = children(graph, "hyperedge").next() {
-        let problem = "a `<hyperedge>`, expected links of two nodes: `<edge>`";
-        return Err(at(line(hyper), problem));
+        let problem = "`<hyperedge>` is not supported; use `<edge>`";
+        return Err(line_error(line(hyper), problem));
     }
-    // `<key id="d1" attr.name="weight"/>` says what `<data key="d1">` is.
+    // `<key id="d1" attr.name="weight"/>` declares the meaning of `<data key="d1">`.
     let names = root
         .children()
         .filter_map(|key| Some((key.attribute("id")?, key.attribute("attr.name")?)));
-    let weight_key = |name| Some((is_weight(name)?, name, WeightFormat::of(name)));
+    let weight_key = |name| Some((weight_rank(name)?, name, WeightFormat::of(name)));
     let keys: BTreeMap<_, _> = names.map(|(id, name)| (id, weight_key(name))).collect();
     for edge in children(graph, "edge") {
-        let end = |attribute_name| -> Result<&str, Impossible> {
-            let name =
-                attribute(edge, attribute_name).map_err(|problem| at(line(edge), problem))?;
+        let end = |attribute_name| -> Result<&str, TopologyError> {
+            let name = attribute(edge, attribute_name)
+                .map_err(|problem| line_error(line(edge), problem))?;
             if known.contains(name) {
                 return Ok(name);
             }
             let problem = format!(
                 "{attribute_name} `{}`, expected the id of a `<node>`",
-                shown(name)
+                sanitize(name)
             );
-            Err(at(line(edge), problem))
+            Err(line_error(line(edge), problem))
         };
-        let said = children(edge, "data").filter_map(|data| {
+        let content = children(edge, "data").filter_map(|data| {
             let (rank, name, format) = (*keys.get(data.attribute("key")?)?)?;
             Some((rank, name, data.text()?, format))
         });
-        let best = said.min_by_key(|(rank, name, text, _)| (*rank, *name, *text));
+        let best = content.min_by_key(|(rank, name, text, _)| (*rank, *name, *text));
         let weight = best.map_or(Ok(None), |(rank, _, text, format)| {
             parse_weight(rank, format, text)
         });
-        let weight = weight.map_err(|problem| at(line(edge), problem))?;
-        listed.edge(end("source")?, end("target")?, weight);
+        let weight = weight.map_err(|problem| line_error(line(edge), problem))?;
+        parsed.add_edge(end("source")?, end("target")?, weight);
     }
-    Ok(listed)
+    Ok(parsed)
 }
 
 /// Rejects documents on which `roxmltree` needs quadratic time or memory. It compares all pairs of attributes of an element, and
 /// copies every prefix in scope into each element that declares a namespace.
-fn check_limits(text: &str) -> Result<(), Impossible> {
+fn check_limits(text: &str) -> Result<(), TopologyError> {
     let mut prefixes = BTreeSet::new();
     let mut line: u32 = 1;
     // `<` cannot occur inside a tag, not even in an attribute value.
-    for piece in text.split('<') {
-        let mut rest = if piece.starts_with(['!', '?']) {
+    for fragment in text.split('<') {
+        let mut rest = if fragment.starts_with(['!', '?']) {
             ""
         } else {
-            piece
+            fragment
         };
         let mut attributes = 0;
         while let Some((name, after)) = next_attribute(rest) {
@@ -114,16 +118,16 @@ fn check_limits(text: &str) -> Result<(), Impossible> {
                 let problem = format!(
                     "an element has more than {ATTRIBUTES_MAX} attributes; move the values into `<data>` elements"
                 );
-                return Err(at(line, problem));
+                return Err(line_error(line, problem));
             }
             if prefixes.len() > PREFIXES_MAX {
                 let problem = format!(
                     "more than {PREFIXES_MAX} namespace prefixes are declared; remove the unused `xmlns:` attributes"
                 );
-                return Err(at(line, problem));
+                return Err(line_error(line, problem));
             }
         }
-        let newlines = u32::try_from(piece.matches('\n').count());
+        let newlines = u32::try_from(fragment.matches('\n').count());
         line = line.saturating_add(newlines.unwrap_or(u32::MAX));
     }
     Ok(())
@@ -152,6 +156,10 @@ fn children<'a, 'input>(
 }
 
 fn attribute<'a>(node: Node<'a, '_>, name: &str) -> Result<&'a str, String> {
-    node.attribute(name)
-        .ok_or_else(|| format!("`<{}>` without `{name}`", node.tag_name().name()))
+    node.attribute(name).ok_or_else(|| {
+        format!(
+            "`<{}>` is missing the `{name}` attribute",
+            node.tag_name().name()
+        )
+    })
 }

@@ -1,10 +1,11 @@
-//! Lists of edges: `a b` in a line, or a table whose columns are separated by commas, semicolons or tabs, with a head or without.
+//! Parser for edge lists: one `a b` per line, or a table delimited by commas, semicolons or tabs, with an optional
+//! header.
 
 use std::collections::BTreeSet;
 
-use super::{Impossible, Listed, WeightFormat, at, is_weight, row, shown};
+use super::{ParsedGraph, TopologyError, WeightFormat, line_error, row, sanitize, weight_rank};
 
-/// What the ends of an edge are called in the head of a table.
+/// Header names that identify the source column.
 const FROM: [&str; 8] = [
     "source", "from", "src", "origin", "start", "node1", "a", "u",
 ];
@@ -20,16 +21,17 @@ const TO: [&str; 9] = [
     "v",
 ];
 
-/// Where a table has what.
+/// Column indices of a table.
 struct Columns {
     from: usize,
     to: usize,
     weight: Option<(usize, WeightFormat)>,
 }
 
-/// Reads a list. A line with one name is a node that may have no edge; A `#` that starts a word begins a comment, as does `%` at the start of a line.
-pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
-    let mut listed = Listed::default();
+/// Parses an edge list. A line with a single name declares a node, which may be isolated. A comment starts with `#` at
+/// the start of a word, or `%` at the start of a line.
+pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
+    let mut parsed = ParsedGraph::default();
     let mut columns = Columns {
         from: 0,
         to: 1,
@@ -39,19 +41,19 @@ pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
         .lines()
         .map(without_comment)
         .find(|line| !line.trim().is_empty());
-    let separator_in = |line: &str| row::delimiter(with_attributes(line).0, *b",;\t");
+    let separator_in = |line: &str| row::delimiter(split_attributes(line).0, *b",;\t");
     let separator = first.and_then(separator_in);
     let (mut is_first, mut width) = (true, None);
     for (line, content) in (1..).zip(text.lines()) {
-        let (content, said) = with_attributes(without_comment(content));
+        let (content, weight_field) = split_attributes(without_comment(content));
         let separator = separator.or_else(|| separator_in(content));
-        let cells = row::cells(content, separator).map_err(|problem| at(line, problem))?;
+        let cells = row::cells(content, separator).map_err(|problem| line_error(line, problem))?;
         let cells: Vec<&str> = cells.iter().map(AsRef::as_ref).collect();
         if cells.iter().all(|cell| cell.is_empty()) {
             continue;
         }
         if std::mem::take(&mut is_first)
-            && let Some(head) = head(&cells)
+            && let Some(head) = header(&cells)
             && !mentions_any(text.lines().skip(line as usize), &cells)
         {
             (columns, width) = (head, Some(cells.len()));
@@ -70,34 +72,34 @@ pub(super) fn read(text: &str) -> Result<Listed, Impossible> {
                     "expected two nodes and at most a weight; for more columns add a header such as `source,target,weight,label`"
                 }
             };
-            return Err(at(line, problem));
+            return Err(line_error(line, problem));
         }
         let cell = |place: usize| cells.get(place).copied().filter(|cell| !cell.is_empty());
         match (cell(columns.from), cell(columns.to)) {
             (Some(node), None) if cells.len() == 1 => {
-                listed.node(node);
+                parsed.add_node(node);
             }
             (Some(from), Some(to)) => {
                 let column = columns.weight.as_ref();
                 let column = column.and_then(|(index, format)| Some((*format, cell(*index)?)));
-                let said =
-                    column.or_else(|| said.map(|(name, text)| (WeightFormat::of(name), text)));
-                let weight = match said {
+                let weight_field = column
+                    .or_else(|| weight_field.map(|(name, text)| (WeightFormat::of(name), text)));
+                let weight = match weight_field {
                     None => None,
                     Some((format, text)) => Some(format.parse(text).ok_or_else(|| {
                         let problem = format!(
-                            "`{}` after two nodes, expected a weight: a number or a time from 0 on",
-                            shown(text)
+                            "invalid weight `{}`, expected a non-negative number or duration",
+                            sanitize(text)
                         );
-                        at(line, problem)
+                        line_error(line, problem)
                     })?),
                 };
-                listed.edge(from, to, weight);
+                parsed.add_edge(from, to, weight);
             }
-            _ => return Err(at(line, "an edge has two ends, as in `0 1`")),
+            _ => return Err(line_error(line, "an edge needs two endpoints, as in `0 1`")),
         }
     }
-    Ok(listed)
+    Ok(parsed)
 }
 
 fn without_comment(line: &str) -> &str {
@@ -123,8 +125,9 @@ fn mentions_any<'t>(lines: impl Iterator<Item = &'t str>, first: &[&str]) -> boo
         .any(|cell| !cell.is_empty() && first.contains(cell))
 }
 
-/// A line as networkx writes it, `1 2 {'weight': 3}`: what comes before the bracket, and the best weight in it.
-fn with_attributes(line: &str) -> (&str, Option<(&str, &str)>) {
+/// Splits a NetworkX line such as `1 2 {'weight': 3}` into the text before the brace and the preferred weight
+/// attribute.
+fn split_attributes(line: &str) -> (&str, Option<(&str, &str)>) {
     let inside = line
         .trim_end()
         .strip_suffix('}')
@@ -139,7 +142,7 @@ fn with_attributes(line: &str) -> (&str, Option<(&str, &str)>) {
         let quotes = [' ', '\'', '"'];
         (name.trim_matches(quotes), value.trim_matches(quotes))
     });
-    let best = pairs.filter_map(|(name, value)| Some((is_weight(name)?, (name, value))));
+    let best = pairs.filter_map(|(name, value)| Some((weight_rank(name)?, (name, value))));
     (edge, best.min().map(|(_, pair)| pair))
 }
 
@@ -151,18 +154,18 @@ fn unquoted(cell: &str) -> &str {
     inner.unwrap_or(cell)
 }
 
-/// The columns, if these cells are the head of a table.
-fn head(cells: &[&str]) -> Option<Columns> {
+/// Returns the column indices if `cells` is a header row.
+fn header(cells: &[&str]) -> Option<Columns> {
     let find = |names: &[&str]| {
-        let is_it = |cell: &&str| names.contains(&cell.to_lowercase().as_str());
-        cells.iter().position(is_it)
+        let matches_name = |cell: &&str| names.contains(&cell.to_lowercase().as_str());
+        cells.iter().position(matches_name)
     };
     let (from, to) = (find(&FROM)?, find(&TO)?);
     let weights = cells.iter().enumerate();
-    let weights = weights.filter_map(|(place, cell)| Some((is_weight(cell)?, place)));
-    // A single column beside the ends is the weight, whatever its name.
-    let only = (0..cells.len()).find(|place| cells.len() == 3 && ![from, to].contains(place));
-    let weight = weights.min().map(|(_, place)| place).or(only);
-    let weight = weight.map(|place| (place, WeightFormat::of(cells[place])));
+    let weights = weights.filter_map(|(index, cell)| Some((weight_rank(cell)?, index)));
+    // If there is exactly one column besides the endpoints, it is the weight, regardless of its name.
+    let only = (0..cells.len()).find(|index| cells.len() == 3 && ![from, to].contains(index));
+    let weight = weights.min().map(|(_, index)| index).or(only);
+    let weight = weight.map(|index| (index, WeightFormat::of(cells[index])));
     Some(Columns { from, to, weight })
 }

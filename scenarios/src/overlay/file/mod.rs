@@ -1,47 +1,47 @@
-//! Graphs from files as people have them: lists of edges, tables with a head, GraphML, GML and DOT.
+//! Graph file parsers: edge lists, tables with a header, GraphML, GML and DOT.
 //!
-//! Each reader says what is in the text: names of nodes, and edges between them. Here they get their numbers, and what is named twice
-//! or leads from a node to itself is left out, with a note.
+//! Each parser returns node names and edges. This module assigns node IDs, drops duplicate edges and self-loops, and
+//! adds a note about the dropped edges.
 
 mod dot;
 mod gml;
 mod graphml;
+mod lexer;
 mod list;
 pub(crate) mod row;
-mod words;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::overlay::Overlay;
-use sim_core::kernel::time::Span;
+use sim_core::kernel::time::SimDuration;
 
-use super::{Impossible, within_bounds};
-use crate::reader::words::is_harmless;
+use super::{TopologyError, check_link_limit};
+use crate::reader::words::is_printable;
 
-/// A graph with all that a file says of it.
+/// A graph read from a file, with its edge weights.
 #[derive(Clone, Debug, PartialEq)]
 pub struct GraphFile {
-    /// Who is whose neighbour.
+    /// The adjacency structure.
     pub overlay: Overlay,
-    /// The weights of the edges, in both directions if the graph is not directed.
+    /// The edge weights. An undirected edge has an entry for each direction.
     pub weights: BTreeMap<(NodeId, NodeId), Weight>,
-    /// What was left out, in sentences.
+    /// Notes for the user about ignored edges.
     pub notes: Vec<String>,
 }
 
-/// What a file says of an edge besides its ends.
+/// The weight of an edge.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Weight {
-    /// A number that says nothing of its unit.
-    Plain(f64),
-    /// How long a message takes.
-    Delay(Span),
+    /// A number without a unit.
+    Unitless(f64),
+    /// A one-way message delay.
+    Delay(SimDuration),
 }
 
-/// What a reader has found in a text.
+/// The output of a parser, before node IDs are assigned.
 #[derive(Debug, Default)]
-struct Listed {
+struct ParsedGraph {
     /// Each node's name and its index in order of first appearance.
     indices: BTreeMap<String, usize>,
     edges: Vec<Edge>,
@@ -56,33 +56,38 @@ struct Edge {
     weight: Option<Weight>,
 }
 
-/// Reads a graph; `nodes` is how many there have to be, if that is known.
+/// Parses a graph file and detects its format. `nodes` is the required node count, if known.
 ///
 /// # Errors
-/// What is wrong with the text, and where.
-pub fn read(text: &str, nodes: Option<u32>) -> Result<GraphFile, Impossible> {
+/// Returns an error if the text is malformed, has too many edges or has the wrong node count. Syntax errors include the
+/// line number.
+pub fn read(text: &str, nodes: Option<u32>) -> Result<GraphFile, TopologyError> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    let listed = if text.trim_start().starts_with('<') {
+    let parsed = if text.trim_start().starts_with('<') {
         graphml::read(text)?
-    } else if dot::is_it(text) {
+    } else if dot::detect(text) {
         dot::read(text)?
-    } else if gml::is_it(text) {
+    } else if gml::detect(text) {
         gml::read(text)?
     } else {
         list::read(text)?
     };
-    listed.graph(nodes)
+    parsed.into_graph_file(nodes)
 }
 
 impl GraphFile {
-    /// How long messages take on each channel because of its weight. One that says nothing of its unit counts `per_weight` for each.
+    /// Returns the latency of each weighted channel. Weights without a unit are multiplied by `per_weight`, or skipped
+    /// if it is `None`.
     #[must_use]
-    pub fn lengths(&self, per_weight: Option<Span>) -> BTreeMap<(NodeId, NodeId), Span> {
+    pub fn latencies(
+        &self,
+        per_weight: Option<SimDuration>,
+    ) -> BTreeMap<(NodeId, NodeId), SimDuration> {
         #[expect(clippy::cast_precision_loss, reason = "a unit is far below 2^53 ns")]
         let unit = per_weight.map(|unit| unit.as_nanos() as f64);
         let length = |weight: &Weight| match weight {
-            Weight::Delay(span) => Some(*span),
-            Weight::Plain(number) => nanoseconds(number * unit?),
+            Weight::Delay(duration) => Some(*duration),
+            Weight::Unitless(number) => nanoseconds(number * unit?),
         };
         let all = self.weights.iter();
         all.filter_map(|(ends, weight)| Some((*ends, length(weight)?)))
@@ -90,9 +95,9 @@ impl GraphFile {
     }
 }
 
-impl Listed {
+impl ParsedGraph {
     /// Adds a node unless it exists, and returns its index.
-    fn node(&mut self, name: &str) -> usize {
+    fn add_node(&mut self, name: &str) -> usize {
         if let Some(index) = self.indices.get(name) {
             return *index;
         }
@@ -101,28 +106,28 @@ impl Listed {
         index
     }
 
-    fn edge(&mut self, from: &str, to: &str, weight: Option<Weight>) {
-        let (from, to) = (self.node(from), self.node(to));
+    fn add_edge(&mut self, from: &str, to: &str, weight: Option<Weight>) {
+        let (from, to) = (self.add_node(from), self.add_node(to));
         self.edges.push(Edge { from, to, weight });
     }
 
     /// Adds an edge from every source to every target.
-    fn all_edges(&mut self, sources: &[String], targets: &[String], weight: Option<Weight>) {
+    fn add_all_edges(&mut self, sources: &[String], targets: &[String], weight: Option<Weight>) {
         let (Some(first), [_, ..]) = (sources.first(), targets) else {
             return;
         };
         // Nodes are indexed as if the edges were listed one by one.
-        self.node(first);
-        let targets: Vec<usize> = targets.iter().map(|name| self.node(name)).collect();
+        self.add_node(first);
+        let targets: Vec<usize> = targets.iter().map(|name| self.add_node(name)).collect();
         for source in sources {
-            let from = self.node(source);
+            let from = self.add_node(source);
             let edges = targets.iter().map(|&to| Edge { from, to, weight });
             self.edges.extend(edges);
         }
     }
 
-    fn graph(self, nodes: Option<u32>) -> Result<GraphFile, Impossible> {
-        within_bounds(self.edges.len() as u64)?;
+    fn into_graph_file(self, nodes: Option<u32>) -> Result<GraphFile, TopologyError> {
+        check_link_limit(self.edges.len() as u64)?;
         let mut names = vec![""; self.indices.len()];
         for (name, index) in &self.indices {
             names[*index] = name;
@@ -131,12 +136,12 @@ impl Listed {
         let count = u32::try_from(numbers.len()).unwrap_or(u32::MAX);
         if let Some(nodes) = nodes.filter(|nodes| *nodes != count) {
             let s = if count == 1 { "" } else { "s" };
-            let help = "leave `nodes` out, and the file says how many there are";
-            return Err(of_the_whole(format!(
-                "it has {count} node{s}, and `nodes` is {nodes}: {help}"
+            let help = "omit `nodes` to use the node count from the file";
+            return Err(file_error(format!(
+                "the file has {count} node{s}, but `nodes` is {nodes}: {help}"
             )));
         }
-        let (mut loops, mut again) = (Vec::new(), Vec::new());
+        let (mut loops, mut duplicates) = (Vec::new(), Vec::new());
         let mut pairs = BTreeSet::new();
         let mut weights = BTreeMap::new();
         for edge @ Edge { from, to, weight } in &self.edges {
@@ -150,7 +155,7 @@ impl Listed {
                 false => (a.min(b), a.max(b)),
             };
             if !pairs.insert(pair) {
-                again.push(edge);
+                duplicates.push(edge);
                 continue;
             }
             if let Some(weight) = weight {
@@ -165,17 +170,23 @@ impl Listed {
             false => Overlay::from_edges(count, pairs),
         };
         let notes = [
-            left_out(
+            ignored_edges_note(
                 &loops,
-                |edge| shown(names[edge.from]),
-                "an edge from a node to itself",
-                "edges from nodes to themselves",
+                |edge| sanitize(names[edge.from]),
+                "a self-loop",
+                "self-loops",
             ),
-            left_out(
-                &again,
-                |edge| format!("{}-{}", shown(names[edge.from]), shown(names[edge.to])),
-                "an edge that was there before",
-                "edges that were there before",
+            ignored_edges_note(
+                &duplicates,
+                |edge| {
+                    format!(
+                        "{}-{}",
+                        sanitize(names[edge.from]),
+                        sanitize(names[edge.to])
+                    )
+                },
+                "a duplicate edge",
+                "duplicate edges",
             ),
         ];
         Ok(GraphFile {
@@ -212,7 +223,7 @@ fn numbers(names: &[&str]) -> Vec<NodeId> {
 }
 
 /// Returns a note about ignored edges, if there are any.
-fn left_out(
+fn ignored_edges_note(
     edges: &[&Edge],
     describe: impl Fn(&Edge) -> String,
     one: &str,
@@ -220,37 +231,39 @@ fn left_out(
 ) -> Option<String> {
     let first = describe(edges.first()?);
     Some(match edges.len() - 1 {
-        0 => format!("{one} plays no part: {first}"),
-        more => format!("{many} play no part: {first} and {more} more"),
+        0 => format!("ignored {one}: {first}"),
+        more => format!("ignored {many}: {first} and {more} more"),
     })
 }
 
-fn at(line: u32, problem: impl Into<String>) -> Impossible {
-    Impossible::File {
+fn line_error(line: u32, problem: impl Into<String>) -> TopologyError {
+    TopologyError::File {
         line: Some(line),
         problem: problem.into(),
     }
 }
 
-fn of_the_whole(problem: impl Into<String>) -> Impossible {
-    Impossible::File {
+fn file_error(problem: impl Into<String>) -> TopologyError {
+    TopologyError::File {
         line: None,
         problem: problem.into(),
     }
 }
 
-/// What the file says, cut so that a message stays one line, with nothing that a terminal obeys.
-fn shown(word: &str) -> String {
+/// Prepares text from the file for an error message: truncates it and replaces unprintable characters, such as terminal
+/// escapes.
+fn sanitize(word: &str) -> String {
     const LENGTH_MAX: usize = 60;
-    let tame = |c: char| if is_harmless(c) { c } else { '?' };
-    let mut cut: String = word.chars().take(LENGTH_MAX).map(tame).collect();
+    let printable = |c: char| if is_printable(c) { c } else { '?' };
+    let mut truncated: String = word.chars().take(LENGTH_MAX).map(printable).collect();
     if word.chars().nth(LENGTH_MAX).is_some() {
-        cut.push('…');
+        truncated.push('…');
     }
-    cut
+    truncated
 }
 
-/// How to interpret the weights in a column or attribute. Derived once from its name, which can be arbitrarily long.
+/// The interpretation of the weights in a column or attribute. It is derived once from the name, which can be
+/// arbitrarily long.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct WeightFormat {
     /// Nanoseconds per unit if the name ends in a unit, as `latency_ms` does.
@@ -277,18 +290,20 @@ impl WeightFormat {
     /// Parses a non-negative number, or a duration with its own unit such as `12ms`.
     fn parse(self, text: &str) -> Option<Weight> {
         let text = text.trim();
-        let total = match text.parse::<Span>() {
-            Ok(span) => span,
+        let total = match text.parse::<SimDuration>() {
+            Ok(duration) => duration,
             Err(_) => {
                 let number: f64 = text.parse().ok().filter(|number: &f64| *number >= 0.0)?;
                 match self.unit {
                     Some(unit) => nanoseconds(number * unit)?,
-                    None => return Some(Weight::Plain(number)),
+                    None => return Some(Weight::Unitless(number)),
                 }
             }
         };
         let ways = if self.round_trip { 2 } else { 1 };
-        Some(Weight::Delay(Span::from_nanos(total.as_nanos() / ways)))
+        Some(Weight::Delay(SimDuration::from_nanos(
+            total.as_nanos() / ways,
+        )))
     }
 }
 
@@ -298,12 +313,15 @@ fn weight(name: &str, text: &str) -> Option<Weight> {
 }
 
 /// Returns the weight among the attributes of the edge on `line`, or an error if that attribute is not a weight.
-fn edge_weight(attributes: &[(String, String)], line: u32) -> Result<Option<Weight>, Impossible> {
+fn edge_weight(
+    attributes: &[(String, String)],
+    line: u32,
+) -> Result<Option<Weight>, TopologyError> {
     let candidates = attributes
         .iter()
-        .filter_map(|(key, text)| Some((is_weight(key)?, key, text)));
+        .filter_map(|(key, text)| Some((weight_rank(key)?, key, text)));
     candidates.min().map_or(Ok(None), |(rank, key, text)| {
-        parse_weight(rank, WeightFormat::of(key), text).map_err(|problem| at(line, problem))
+        parse_weight(rank, WeightFormat::of(key), text).map_err(|problem| line_error(line, problem))
     })
 }
 
@@ -313,36 +331,36 @@ fn parse_weight(rank: usize, format: WeightFormat, text: &str) -> Result<Option<
         // These two attributes often hold free text.
         None if !["value", "label"].contains(&WEIGHTS[rank]) => Err(format!(
             "`{}` is not a valid weight; write a non-negative number, or a duration such as \"12ms\"",
-            shown(text)
+            sanitize(text)
         )),
         weight => Ok(weight),
     }
 }
 
-/// Does a column with this name say how long the way there and back takes?
+/// Returns whether a column with this name holds round-trip times.
 pub(crate) fn is_round_trip(name: &str) -> bool {
     let name = name.to_lowercase();
     let mut words = name.split(|c: char| !c.is_alphanumeric());
     words.any(|word| ["rtt", "ping", "round", "roundtrip"].contains(&word))
 }
 
-/// So many nanoseconds, rounded.
-pub(crate) fn nanoseconds(number: f64) -> Option<Span> {
+/// Converts a number of nanoseconds to a duration, with rounding.
+pub(crate) fn nanoseconds(number: f64) -> Option<SimDuration> {
     let amount = crate::format::Amount {
         value: number,
         dimension: crate::format::Dimension::Time,
     };
-    amount.whole().map(Span::from_nanos)
+    amount.whole().map(SimDuration::from_nanos)
 }
 
-/// What the weight of an edge may be called, the best first.
+/// Name prefixes of attributes that hold an edge weight, in order of preference.
 const WEIGHTS: [&str; 11] = [
     "latency", "delay", "rtt", "ping", "round", "weight", "length", "distance", "cost", "value",
     "label",
 ];
 
-/// How good a name is for a weight; none if it is for something else.
-fn is_weight(name: &str) -> Option<usize> {
+/// Returns the index in [`WEIGHTS`] of the prefix that `name` starts with, or `None` if the attribute is not a weight.
+fn weight_rank(name: &str) -> Option<usize> {
     let name = name.to_lowercase();
     WEIGHTS.iter().position(|known| name.starts_with(known))
 }

@@ -1,9 +1,9 @@
-//! What is said of a struct whose fields are wrong: unknown, written twice, by the wrong name or in the wrong form.
+//! Diagnostics for unknown, duplicate, misnamed and malformed fields.
 
 use super::{At, Fields, Shape};
-use crate::reader::place::Place;
-use crate::reader::problem::{Code, Problem};
+use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::raw::Raw;
+use crate::reader::source_span::SourceSpan;
 use crate::reader::vocabulary::{NOTHING, Vocabulary};
 use crate::reader::words::{listed, listed_or_none, shown};
 
@@ -24,7 +24,7 @@ impl<'r> Fields<'r> {
                 )
             };
             let title = format!("{itself} takes its arguments {how}");
-            let problem = Problem::error(Code::S104, self.place, title);
+            let problem = Diagnostic::error(Code::S104, self.place, title);
             self.cx
                 .report(problem.label(format!("write {}({})", self.name, shown(&names))));
             return;
@@ -34,7 +34,8 @@ impl<'r> Fields<'r> {
                 if let Some(extra) = items.get(self.known.len()) {
                     let title = format!("{itself} takes {} arguments", self.known.len());
                     self.cx.report(
-                        Problem::error(Code::S101, extra.place, title).label("one too many"),
+                        Diagnostic::error(Code::S101, extra.place, title)
+                            .label("unexpected argument"),
                     );
                 }
             }
@@ -49,7 +50,7 @@ impl<'r> Fields<'r> {
                         entries[..i].iter().find(|first| first.key == entry.key)
                     {
                         let what = format!("`{}`", shown(&entry.key));
-                        let problem = Problem::twice(&what, entry.key_place, first.key_place);
+                        let problem = Diagnostic::twice(&what, entry.key_place, first.key_place);
                         self.cx.report(problem);
                     }
                 }
@@ -64,9 +65,9 @@ impl<'r> Fields<'r> {
         }
     }
 
-    fn unknown(&self, itself: &str, key: &str, place: Place) {
+    fn unknown(&self, itself: &str, key: &str, place: SourceSpan) {
         let title = format!("{itself} has no field `{}`", shown(key));
-        let problem = Problem::error(Code::S101, place, title).label("unknown field");
+        let problem = Diagnostic::error(Code::S101, place, title).label("unknown field");
         let problem = match self.meant.iter().find(|(other, _)| *other == key) {
             Some((_, name)) => problem.suggest(name, [*name]),
             None => problem.suggest(key, self.known.iter().copied()),
@@ -78,24 +79,23 @@ impl<'r> Fields<'r> {
         )));
     }
 
-    /// Reports a text where a name is due, which may be the right one.
+    /// Reports a quoted string where a name is expected. The string may contain a valid name.
     pub(crate) fn no_text(&self, raw: Raw<'_>, field: &str, name: Option<String>) {
-        let title = format!("`{field}` is a name, not a text");
-        let problem = Problem::error(Code::S104, raw.place, title).label("this is a text");
+        let title = format!("`{field}` must be a name, not a string");
+        let problem = Diagnostic::error(Code::S104, raw.place, title).label("found a string");
         let edits = name.map(|name| (raw.place.range(), name));
         let edits = edits.into_iter().collect();
-        self.cx
-            .report(problem.help("write it without quotes", edits));
+        self.cx.report(problem.help("remove the quotes", edits));
     }
 
-    /// Reports a zero where there has to be more.
+    /// Reports a zero in a field that must be positive.
     pub(crate) fn zero(&self, name: &str, why: &str) {
-        let title = format!("`{name}` has to be above zero");
-        let problem = Problem::error(Code::S105, self.place_of(name), title);
+        let title = format!("`{name}` must be greater than zero");
+        let problem = Diagnostic::error(Code::S105, self.place_of(name), title);
         self.report(problem.label(why));
     }
 
-    /// Reports a name that is none of `names`.
+    /// Reports a name that is not in `names`.
     pub(crate) fn wrong_name<S: AsRef<str>>(
         &self,
         raw: Raw<'_>,
@@ -105,18 +105,18 @@ impl<'r> Fields<'r> {
         vocabulary: Option<&Vocabulary>,
     ) {
         let names = || names.iter().map(AsRef::as_ref);
-        let error = |title: String| Problem::error(Code::S102, raw.opening(), title);
+        let error = |title: String| Diagnostic::error(Code::S102, raw.opening(), title);
         if names().any(str::is_empty) {
-            // A bare struct; only the outermost may have a name.
+            // An anonymous struct is expected. Only the top-level struct may be named.
             let problem = match names().find(|name| !name.is_empty()) {
                 Some(own) => {
                     let edits = vec![(raw.opening().range(), own.to_owned())];
-                    error(format!("a {field} is not called `{}`", shown(name)))
+                    error(format!("a {field} cannot be named `{}`", shown(name)))
                         .label("unknown name")
                         .help(format!("write `{own}( .. )`"), edits)
                 }
                 None => {
-                    error(format!("`{field}` is a struct without a name")).label("leave this out")
+                    error(format!("`{field}` is an anonymous struct")).label("remove this name")
                 }
             };
             return self.cx.report(problem);
@@ -128,14 +128,14 @@ impl<'r> Fields<'r> {
                 doc: "",
             };
             let expected = format!("one of {}", listed(names()));
-            return at.wrong_type(raw, &expected, "a struct without a name");
+            return at.wrong_type(raw, &expected, "an anonymous struct");
         }
         let vocabulary = vocabulary.unwrap_or(&NOTHING).root();
         let noun = match vocabulary.noun {
             "" => field,
             noun => noun,
         };
-        let problem = error(format!("no {noun} is called `{}`", shown(name))).label("unknown name");
+        let problem = error(format!("unknown {noun} `{}`", shown(name))).label("unknown name");
         let problem = problem.suggest(name, names());
         let told_by = match vocabulary.told_by {
             "" => String::new(),

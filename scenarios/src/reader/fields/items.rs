@@ -1,48 +1,49 @@
-//! The items of a list and the entries of a map, with what the command line sets in them.
+//! List items and map entries, with command-line overrides applied.
 
 use super::Fields;
-use crate::reader::place::Place;
-use crate::reader::problem::{Code, Problem};
+use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::raw::{Entry, Opened, Origin, Raw};
 use crate::reader::sets::{Node, Set};
+use crate::reader::source_span::SourceSpan;
 use crate::reader::words::shown;
 
 impl<'r> Fields<'r> {
-    /// The entries of a map that looks like `example`. What is none is reported, once `explain` has added what it knows.
+    /// Returns the entries of a map. If the value is not a map, reports an error that shows `example` and that
+    /// `explain` can extend.
     pub(crate) fn entries(
         &self,
         name: &str,
         node: &Node<'r>,
         example: &str,
-        explain: impl FnOnce(Problem, Raw<'r>, Opened<'r>) -> Problem,
+        explain: impl FnOnce(Diagnostic, Raw<'r>, Opened<'r>) -> Diagnostic,
     ) -> Vec<Entry<'r>> {
         match node.raw.map(|raw| (raw, raw.open())) {
             None => Vec::new(),
             Some((_, Opened::Map(entries))) => entries,
             Some((_, Opened::Tuple("", items))) if items.is_empty() => Vec::new(),
             Some((raw, other)) => {
-                let title = format!("`{name}` has to be a map, `{example}`");
-                let problem = Problem::error(Code::S104, raw.place, title)
-                    .label(format!("this is {}", other.describe()));
+                let title = format!("`{name}` must be a map, `{example}`");
+                let problem = Diagnostic::error(Code::S104, raw.place, title)
+                    .label(format!("found {}", other.describe()));
                 self.cx.report(explain(problem, raw, other));
                 Vec::new()
             }
         }
     }
 
-    /// The items of a list, each with the sets that go to it.
+    /// Returns the items of a list, each with its overrides.
     pub(crate) fn items(&self, name: &str, node: Node<'r>) -> Vec<Node<'r>> {
         let items = match node.raw.map(|raw| (raw, raw.open())) {
             None => Vec::new(),
             Some((_, Opened::List(items))) => items,
             Some((raw, other)) => {
-                let title = format!("`{name}` has to be a list, `[ .. ]`");
-                let problem = Problem::error(Code::S104, raw.place, title)
-                    .label(format!("this is {}", other.describe()));
-                let Place { start, end, .. } = raw.place;
+                let title = format!("`{name}` must be a list, `[ .. ]`");
+                let problem = Diagnostic::error(Code::S104, raw.place, title)
+                    .label(format!("found {}", other.describe()));
+                let SourceSpan { start, end, .. } = raw.place;
                 let edits = vec![(start..start, "[".to_owned()), (end..end, "]".to_owned())];
                 self.cx
-                    .report(problem.help("put it in square brackets", edits));
+                    .report(problem.help("enclose it in square brackets", edits));
                 return Vec::new();
             }
         };
@@ -54,9 +55,12 @@ impl<'r> Fields<'r> {
                 Some(index) if index == nodes.len() && adds => nodes.push(Node::written(set.raw)),
                 _ => {
                     let title = format!("`{name}` has no item `{}`", shown(set.first()));
-                    let label = format!("there are {}, counted from 0", nodes.len());
+                    let label = format!(
+                        "the list has length {}, and indices start at 0",
+                        nodes.len()
+                    );
                     self.cx
-                        .report(Problem::error(Code::S101, set.place(), title).label(label));
+                        .report(Diagnostic::error(Code::S101, set.place(), title).label(label));
                 }
             }
         }
@@ -64,7 +68,7 @@ impl<'r> Fields<'r> {
         nodes
     }
 
-    /// The numbers of the items of a list that are not left out, as the file counts them.
+    /// Returns the original indices of the list items that no override removed.
     pub(crate) fn numbers(&self, name: &str) -> impl Iterator<Item = usize> {
         let inner = self.sets.iter().filter(|set| set.begins_with(name));
         let left_out = |set: Set<'_>| {

@@ -1,97 +1,103 @@
-//! Why a time was too long: the slowest of them, and what held it up. Of a whole run, the last that happened in it.
+//! Explains why a duration exceeded its bound, using the slowest sample. For the duration of a whole run, uses the last
+//! event.
 
 use std::collections::BTreeSet;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::{SimTime, Span};
-use sim_core::trace::{Record, What, causes};
+use sim_core::kernel::time::SimTime;
+use sim_core::trace::{TraceEvent, TraceEventKind, causes};
 
-use super::super::judge::Reason;
-use super::super::ms;
-use super::{Evidence, Story};
+use super::super::assertions::Reason;
+use super::{CausalHistory, TraceIndex};
 
-impl Evidence<'_> {
-    /// What led from `since` to the event with which it was over, `all` of the run perhaps; and on what most of the time was spent.
-    pub(super) fn slowest(&self, since: SimTime, end: u64, all: bool) -> Vec<Reason> {
+impl TraceIndex<'_> {
+    /// Returns the causal history of a sample from `since` to the event `end`, and its longest wait.
+    ///
+    /// `is_whole_run` specifies whether the sample is the whole run.
+    pub(super) fn explain_slowest(
+        &self,
+        since: SimTime,
+        end: u64,
+        is_whole_run: bool,
+    ) -> Vec<Reason> {
         let records = &self.trace.records;
         let known = &records[..records.partition_point(|it| it.id <= end)];
-        // A timer is stopped because of something else.
-        let happens = |it: &Record| !matches!(it.what, What::Disarm(_));
-        let Some(place) = known.iter().rposition(happens) else {
+        // Skip timer cancellations, which are side effects of other events.
+        let happens = |it: &TraceEvent| !matches!(it.what, TraceEventKind::Disarm(_));
+        let Some(index) = known.iter().rposition(happens) else {
             return vec![];
         };
-        let last = &records[place];
+        let last = &records[index];
         let end = last.id;
-        let chain = causes::of(self.trace, end);
+        let chain = causes::causal_chain(self.trace, end);
         let steps = chain.windows(2).filter(|step| step[1].at > since);
-        let wait = |step: &&[&Record]| step[1].at.since(step[0].at.max(since));
+        let wait = |step: &&[&TraceEvent]| step[1].at.since(step[0].at.max(since));
         let longest = steps
             .rev()
             .max_by_key(wait)
             .map(|step| (wait(&step), step[1]));
-        let story = Story::new(self, chain, BTreeSet::from([last.node]), end);
+        let history = CausalHistory::new(self, chain, BTreeSet::from([last.node]), end);
         let until = longest.and_then(|(longest, step)| {
-            let step = story.happened(step).pop()?.text;
+            let step = history.describe_event(step).pop()?.text;
             let (_, step) = step.split_once("  ")?;
-            Some(format!(", {} of them until {step}", span(longest)))
+            Some(format!(
+                ", including a wait of {} until {step}",
+                longest.rounded()
+            ))
         });
-        let mut told = story.tell(&[], &[], None);
-        // What was asked for reached gossip by no chain of causes.
-        if let Some(request) = self.request(since, place)
-            && told.iter().all(|reason| reason.event != request.id)
+        let mut reasons = history.explain(&[], &[], None);
+        // With gossip, the causal chain of a delivery may not contain the original request.
+        if let Some(request) = self.originating_request(since, index)
+            && reasons.iter().all(|reason| reason.event != request.id)
         {
-            let asked = Story::new(self, vec![request], BTreeSet::new(), end);
-            let later = told.iter().position(|reason| reason.event > request.id);
-            let place = later.unwrap_or(told.len());
-            told.splice(place..place, asked.happened(request));
+            let request_history = CausalHistory::new(self, vec![request], BTreeSet::new(), end);
+            let later = reasons.iter().position(|reason| reason.event > request.id);
+            let index = later.unwrap_or(reasons.len());
+            reasons.splice(index..index, request_history.describe_event(request));
         }
-        let what = match all {
-            true => "this was the last that happened",
-            false => "this was the slowest",
+        let prefix = match is_whole_run {
+            true => "this was the last event: the run took",
+            false => "this was the slowest sample: it took",
         };
-        told.push(Reason {
+        reasons.push(Reason {
             event: end,
             text: format!(
-                "{what}: it took {}{}",
-                span(last.at.since(since)),
+                "{prefix} {}{}",
+                last.at.since(since).rounded(),
                 until.unwrap_or_default()
             ),
             cause: None,
-            place: None,
+            span: None,
         });
-        told
+        reasons
     }
 
-    /// What was asked at this time, and led to the record in this place.
-    fn request(&self, since: SimTime, place: usize) -> Option<&Record> {
-        let said = match self.trace.records[place].what {
-            What::Deliver(text) => origin(self.trace.text(text)),
+    /// Returns the request issued at `since` that led to the record at the given index.
+    fn originating_request(&self, since: SimTime, index: usize) -> Option<&TraceEvent> {
+        let origin = match self.trace.records[index].what {
+            TraceEventKind::Deliver(text) => parse_origin(self.trace.text(text)),
             _ => None,
         };
-        let is_origin = |request: &&Record| {
+        let is_origin = |request: &&TraceEvent| {
             let payload = match request.what {
-                What::Request(text) => self.trace.text(text).split_once(' '),
+                TraceEventKind::Request(text) => self.trace.text(text).split_once(' '),
                 _ => None,
             };
-            payload.is_some_and(|(_, payload)| said == Some((request.node, payload)))
+            payload.is_some_and(|(_, payload)| origin == Some((request.node, payload)))
         };
-        let asked = || {
+        let requests = || {
             let all = self.trace.records.iter();
-            all.filter(|it| it.at == since && matches!(it.what, What::Request(_)))
+            all.filter(|it| it.at == since && matches!(it.what, TraceEventKind::Request(_)))
         };
-        asked()
-            .find(|request| request.id == self.roots[place])
-            .or_else(|| asked().find(is_origin))
-            .or_else(|| asked().next())
+        requests()
+            .find(|request| request.id == self.roots[index])
+            .or_else(|| requests().find(is_origin))
+            .or_else(|| requests().next())
     }
 }
 
-/// Who had sent what was delivered, and what: `"hello" from n1`.
-fn origin(delivered: &str) -> Option<(NodeId, &str)> {
+/// Parses the sender and the payload from a delivery summary such as `"hello" from n1`.
+fn parse_origin(delivered: &str) -> Option<(NodeId, &str)> {
     let (payload, node) = delivered.rsplit_once(" from n")?;
     Some((NodeId(node.parse().ok()?), payload))
-}
-
-fn span(span: Span) -> String {
-    ms(SimTime::ZERO.after(span))
 }

@@ -2,44 +2,46 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sim_core::trace::{Record, What};
+use sim_core::trace::{TraceEvent, TraceEventKind};
 
-use super::Story;
-use super::whereabouts::names;
+use super::CausalHistory;
+use super::receivers::mentions;
 use crate::run::Reason;
 
-impl Story<'_> {
+impl CausalHistory<'_> {
     /// Returns the first relevant occurrence of each mark that the protocol declares as a warning.
     ///
-    /// If something never happened, every warning is relevant. Otherwise a warning is
-    /// relevant only if the same step sent a message that contains `name`.
+    /// For a liveness violation, every warning is relevant. Otherwise a warning is relevant only if the same step sent
+    /// a message that contains `name`.
     pub(super) fn warnings(&self, name: Option<&str>) -> Vec<Reason> {
-        let evidence = self.evidence;
+        let index = self.index;
         let records = || self.records().map(|(record, _)| record);
-        let mentions_name = |record: &&Record| match (record.what, name) {
-            (What::Send { text, .. }, Some(name)) => names(evidence.trace.text(text), name),
+        let mentions_name = |record: &&TraceEvent| match (record.what, name) {
+            (TraceEventKind::Send { text, .. }, Some(name)) => {
+                mentions(index.trace.text(text), name)
+            }
             _ => false,
         };
         let steps: BTreeSet<u64> = records().filter(mentions_name).map(|it| it.cause).collect();
         let never_happened = self.end == u64::MAX;
         let mut found = BTreeMap::new();
         for record in records() {
-            if let What::Mark(mark) = record.what
+            if let TraceEventKind::Mark(mark) = record.what
                 && (never_happened || steps.contains(&record.cause))
-                && let Some(mark) = evidence
-                    .scenario
-                    .protocol
-                    .warning(evidence.trace.text(mark))
+                && let Some(mark) = index.scenario.protocol.warning(index.trace.text(mark))
             {
-                found.entry(mark.what).or_insert((record, 0)).1 += 1;
+                found.entry(mark.description).or_insert((record, 0)).1 += 1;
             }
         }
-        let reason = |(what, (first, count)): (&str, (&Record, u32))| {
+        let reason = |(description, (first, count)): (&str, (&TraceEvent, u32))| {
             let repeats = match count {
                 1 => String::new(),
-                _ => format!(" ({count} times in all)"),
+                _ => format!(" ({count} times in total)"),
             };
-            evidence.event(first, format!("node {}: {what}{repeats}", first.node.0))
+            index.event_reason(
+                first,
+                format!("node {}: {description}{repeats}", first.node.0),
+            )
         };
         found.into_iter().map(reason).collect()
     }

@@ -1,128 +1,135 @@
-//! The faults of a scenario as the simulator takes them: sets of nodes resolved, random parts drawn.
+//! Translates the faults of a scenario into simulator faults, resolving node sets and sampling random parameters.
 
 use std::collections::BTreeMap;
 
 use abstractions::byzantine;
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::random::{Delay, Draws, Key, Purpose, Sampler};
-use sim_core::kernel::time::Span;
-use sim_core::sim::{self, Action, Cut, DiskFault, Nodes};
+use sim_core::kernel::random::{Delay, DrawKey, Draws, Purpose, Sampler};
+use sim_core::kernel::time::SimDuration;
+use sim_core::sim::{self, Action, DiskFault, NetworkPartition, NodeBitSet};
 
-use super::{alike, name, number};
+use super::{count_equal, draw_key, to_u32};
 use crate::format::{
-    Behaviour, DiskAfterCrash, Drift, Fault, FaultKind, Flap, Lasting, NodeSet, Scenario, Skew,
-    Trigger, TriggerEvent, Wakes,
+    BehaviorSpec, DiskAfterCrash, Drift, FaultDuration, FaultKind, FaultSpec, Flap, NodeSet,
+    ResumeOrder, Scenario, Skew, TriggerEvent, TriggerSpec,
 };
 
-/// Who takes timers first after a pause.
-pub(super) fn timers_first(scenario: &Scenario) -> Nodes {
+/// Returns the nodes that process timers before messages when they resume from a pause.
+pub(super) fn timers_first(scenario: &Scenario) -> NodeBitSet {
     let mut all = Vec::new();
-    for (place, fault) in scenario.faults.iter().enumerate() {
+    for (index, fault) in scenario.faults.iter().enumerate() {
         if let FaultKind::Pause {
             node,
-            wakes: Wakes::TimersFirst,
+            wakes: ResumeOrder::TimersFirst,
         } = &fault.kind
         {
-            // Whoever it will befall.
+            // The target is only known at run time, so include all nodes.
             let node = match node {
                 NodeSet::Marked(_) => &NodeSet::All,
                 node => node,
             };
-            all.extend(Planner::new(scenario, place).resolve(node, 0));
+            all.extend(FaultPlanner::new(scenario, index).resolve(node, 0));
         }
     }
     all.into_iter().collect()
 }
 
-/// Everything that goes wrong with processes and partitions.
+/// All node faults and partitions of a run.
 #[derive(Debug, Default)]
-pub(in crate::run) struct Faults {
-    /// For the engine.
+pub(in crate::run) struct PlannedFaults {
+    /// The faults that the engine injects.
     pub(in crate::run) list: Vec<sim::Fault>,
-    /// For the programs of the processes that are Byzantine some time: what they do, in the order of the bits.
-    pub(in crate::run) behaviours: BTreeMap<NodeId, Vec<byzantine::Behaviour>>,
+    /// The behaviors of each node that becomes Byzantine, in the order of the bits that enable them.
+    pub(in crate::run) behaviors: BTreeMap<NodeId, Vec<byzantine::ByzantineBehavior>>,
 }
 
-/// The faults of a scenario. Their draws depend on what a fault says and on the process, not on its place in the list:
-/// with another fault gone it strikes as before.
-pub(in crate::run) fn faults(scenario: &Scenario) -> Faults {
-    let mut all = Faults::default();
-    for (place, fault) in scenario.faults.iter().enumerate() {
-        Planner::new(scenario, place).plan(fault, &mut all);
+/// Translates the faults of a scenario.
+///
+/// The keyed draws of a fault depend on its text and the node, not on its index. Removing one fault therefore does not
+/// change the others.
+pub(in crate::run) fn faults(scenario: &Scenario) -> PlannedFaults {
+    let mut all = PlannedFaults::default();
+    for (index, fault) in scenario.faults.iter().enumerate() {
+        FaultPlanner::new(scenario, index).plan(fault, &mut all);
     }
     all
 }
 
-struct Planner<'a> {
+struct FaultPlanner<'a> {
     scenario: &'a Scenario,
     number: u32,
-    /// Tells this fault from others: what it says, and how many say the same before it.
-    name: u64,
+    /// The key of this fault's draws: a hash of its text and the number of identical faults before it.
+    key: u64,
 }
 
-impl<'a> Planner<'a> {
-    fn new(scenario: &'a Scenario, place: usize) -> Self {
-        let text = &scenario.faults[place].text;
-        let before = scenario.faults[..place].iter();
-        let alike = alike(before.map(|other| other.text.as_str()), text);
-        Planner {
+impl<'a> FaultPlanner<'a> {
+    fn new(scenario: &'a Scenario, index: usize) -> Self {
+        let text = &scenario.faults[index].text;
+        let before = scenario.faults[..index].iter();
+        let duplicates = count_equal(before.map(|other| other.text.as_str()), text);
+        FaultPlanner {
             scenario,
-            number: number(place),
-            name: name(text, alike),
+            number: to_u32(index),
+            key: draw_key(text, duplicates),
         }
     }
 
-    fn draws(&self, purpose: Purpose, who: u64) -> Draws {
-        Key::new(self.scenario.seed, purpose).at(who, self.name)
+    fn draws(&self, purpose: Purpose, stream: u64) -> Draws {
+        DrawKey::new(self.scenario.seed, purpose).at(stream, self.key)
     }
 
-    /// The processes of a set; sets of one fault are told apart by their place in it.
-    fn resolve(&self, set: &NodeSet, place: u64) -> Vec<NodeId> {
-        // Faults and jobs draw their nodes under one purpose: 0 is a fault, 1 a job, 2 and 3 a channel.
-        let who = if place == 0 { 0 } else { 3 + place };
-        set.resolve(self.scenario.nodes, self.draws(Purpose::Selection, who))
+    /// Resolves a node set. The index distinguishes the sets of one fault, so that they are sampled independently.
+    fn resolve(&self, set: &NodeSet, index: u64) -> Vec<NodeId> {
+        // All node sets are sampled with `Purpose::Selection`. Stream 0 is for faults, 1 for jobs, and 2 and 3 for
+        // channels.
+        let stream = if index == 0 { 0 } else { 3 + index };
+        set.resolve(self.scenario.nodes, self.draws(Purpose::Selection, stream))
     }
 
-    fn plan(&self, fault: &Fault, all: &mut Faults) {
+    fn plan(&self, fault: &FaultSpec, all: &mut PlannedFaults) {
         if fault.kind.chaos().is_some() {
             return;
         }
-        let lasting = fault.end;
+        let duration = fault.end;
         let fault_of = |trigger, action| sim::Fault {
             number: self.number,
             trigger,
             action,
-            lasting,
+            duration,
         };
-        let aim = |action| match fault.kind.aim() {
-            Some(mark) => Action::aimed_at(mark, action),
+        let retarget = |action| match fault.kind.target_mark() {
+            Some(mark) => Action::targeting(mark, action),
             None => action,
         };
-        if let Some((cut, flap)) = self.cut(&fault.kind) {
+        if let Some((partition, flap)) = self.cut(&fault.kind) {
             let flap = flap.map(|Flap { down, up }| (down, up));
-            let action = aim(Action::Cut { cut, flap });
+            let action = retarget(Action::Partition { partition, flap });
             all.list.push(fault_of(self.trigger(fault, None), action));
             return;
         }
-        if fault.kind.aim().is_some() {
-            let action = aim(self.action(NodeId(0), &fault.kind));
+        if fault.kind.target_mark().is_some() {
+            let action = retarget(self.action(NodeId(0), &fault.kind));
             self.add(fault, self.trigger(fault, None), action, &mut all.list);
             return;
         }
         let nodes = fault
             .kind
             .nodes()
-            .expect("a fault that is no partition befalls nodes");
+            .expect("every fault except a partition should target nodes");
         for node in self.resolve(nodes, 0) {
             if let FaultKind::Churn { .. } = &fault.kind {
                 self.churn(node, &fault.kind, &mut all.list);
                 continue;
             }
             let trigger = self.trigger(fault, Some(node));
-            if let FaultKind::Byzantine { behaviour, .. } = &fault.kind {
-                for (place, behaviour) in (1..).zip(behaviour) {
-                    let own = all.behaviours.entry(node).or_default();
-                    let action = self.turn(node, place, behaviour, own);
+            if let FaultKind::Byzantine {
+                behaviors: behavior,
+                ..
+            } = &fault.kind
+            {
+                for (index, behavior) in (1..).zip(behavior) {
+                    let own = all.behaviors.entry(node).or_default();
+                    let action = self.byzantine_action(node, index, behavior, own);
                     all.list.push(fault_of(trigger.clone(), action));
                 }
             } else {
@@ -132,48 +139,48 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// A fault that strikes once, or again and again: until the run ends, or for some time.
+    /// Adds a fault once or, if it is periodic, once per period until its last time or the end of the run.
     fn add(
         &self,
-        fault: &Fault,
+        fault: &FaultSpec,
         trigger: sim::Trigger,
         action: Action,
         list: &mut Vec<sim::Fault>,
     ) {
-        let (Some(every), sim::Trigger::At(first), Lasting::For(long)) =
+        let (Some(every), sim::Trigger::At(first), FaultDuration::For(long)) =
             (fault.every, &trigger, fault.end)
         else {
-            let (number, lasting) = (self.number, fault.end);
+            let (number, duration) = (self.number, fault.end);
             list.push(sim::Fault {
                 number,
                 trigger,
                 action,
-                lasting,
+                duration,
             });
             return;
         };
         let stop = self.scenario.stop.at;
-        let last = fault.last.filter(|last| *last <= stop);
-        let is_due = |at: Span| at <= stop && last.is_none_or(|last| at < last);
+        let last = fault.repeat_until.filter(|last| *last <= stop);
+        let is_due = |at: SimDuration| at <= stop && last.is_none_or(|last| at < last);
         let mut at = *first;
         while is_due(at) {
             let next = at.saturating_add(every);
             // An endless series must not extend deadlines, or none would ever expire.
-            let lasting = match last.is_some() {
-                true => Lasting::For(long),
-                false => Lasting::Again(long),
+            let duration = match last.is_some() {
+                true => FaultDuration::For(long),
+                false => FaultDuration::Recurring(long),
             };
             list.push(sim::Fault {
                 number: self.number,
                 trigger: sim::Trigger::At(at),
                 action: action.clone(),
-                lasting,
+                duration,
             });
             at = next;
         }
     }
 
-    /// A node that comes and goes. What it draws is its own: how long the others stay changes nothing of it.
+    /// Adds the departures and returns of one node under churn. Each node's draws are independent of the other nodes.
     fn churn(&self, node: NodeId, kind: &FaultKind, list: &mut Vec<sim::Fault>) {
         let FaultKind::Churn {
             stays,
@@ -190,27 +197,27 @@ impl<'a> Planner<'a> {
         let stop = self.scenario.stop.at;
         let end = until.unwrap_or(stop).min(stop);
         let draws = |time: u64| self.draws(Purpose::Fault, u64::from(node.0) | time << 32);
-        // A law that gives nothing would never come to an end.
-        let some = |long: Span| long.max(Span::from_nanos(1));
-        let mut at = from.saturating_add(some(stays.sample(draws(0), 0)));
+        // Enforce a minimum of 1 ns. Otherwise a distribution that always yields zero would loop forever.
+        let at_least = |long: SimDuration| long.max(SimDuration::from_nanos(1));
+        let mut at = from.saturating_add(at_least(stays.sample(draws(0), 0)));
         for time in 0_u64.. {
             if at >= end {
                 return;
             }
             let draws_now = draws(time);
-            let long = some(away.sample(draws_now, 1));
+            let long = at_least(away.sample(draws_now, 1));
             let back = at.saturating_add(long);
-            let next = back.saturating_add(some(stays.sample(draws(time + 1), 0)));
+            let next = back.saturating_add(at_least(stays.sample(draws(time + 1), 0)));
             // Endless churn must not extend deadlines, or none would ever expire.
-            let lasting = match until.is_some_and(|until| until <= stop) {
-                true => Lasting::For(long),
-                false => Lasting::Again(long),
+            let duration = match until.is_some_and(|until| until <= stop) {
+                true => FaultDuration::For(long),
+                false => FaultDuration::Recurring(long),
             };
             let fault = |at, action| sim::Fault {
                 number: self.number,
                 trigger: sim::Trigger::At(at),
                 action,
-                lasting,
+                duration,
             };
             let crash = Action::Crash {
                 node,
@@ -226,29 +233,29 @@ impl<'a> Planner<'a> {
         }
     }
 
-    fn trigger(&self, fault: &Fault, node: Option<NodeId>) -> sim::Trigger {
-        // A partition strikes once, so what it draws is nobody's.
-        let who = node.map_or(u64::MAX, |node| u64::from(node.0));
-        let own = || node.expect("the format lets partitions wait for nothing of one process");
+    fn trigger(&self, fault: &FaultSpec, node: Option<NodeId>) -> sim::Trigger {
+        // A partition fires once for all nodes, so its draw is not keyed by a node.
+        let stream = node.map_or(u64::MAX, |node| u64::from(node.0));
+        let own = || node.expect("the parser should reject per-node triggers on partitions");
         match fault.trigger.clone() {
             None => sim::Trigger::Start,
-            Some(Trigger::At(at)) => sim::Trigger::At(at),
-            Some(Trigger::Between(first, last)) => {
-                let draws = self.draws(Purpose::Fault, who);
+            Some(TriggerSpec::At(at)) => sim::Trigger::At(at),
+            Some(TriggerSpec::Between(first, last)) => {
+                let draws = self.draws(Purpose::Fault, stream);
                 let width = last.as_nanos() - first.as_nanos();
-                let late = width
+                let offset = width
                     .checked_add(1)
                     .map_or_else(|| draws.word(0), |n| draws.below(0, n));
-                sim::Trigger::At(first.saturating_add(Span::from_nanos(late)))
+                sim::Trigger::At(first.saturating_add(SimDuration::from_nanos(offset)))
             }
-            Some(Trigger::When(event)) => match event {
+            Some(TriggerSpec::When(event)) => match event {
                 TriggerEvent::AfterSends(copies) => sim::Trigger::AfterSends(own(), copies),
-                TriggerEvent::AfterReceipts(count) => sim::Trigger::AfterReceipts {
+                TriggerEvent::AfterReceipts(count) => sim::Trigger::AfterReceives {
                     node,
                     kind: None,
                     count,
                 },
-                TriggerEvent::AfterRecv { kind, count } => sim::Trigger::AfterReceipts {
+                TriggerEvent::AfterRecv { kind, count } => sim::Trigger::AfterReceives {
                     node,
                     kind: Some(kind),
                     count,
@@ -261,11 +268,11 @@ impl<'a> Planner<'a> {
     }
 
     fn action(&self, node: NodeId, kind: &FaultKind) -> Action {
-        let disk = |flaw| Action::Disk { node, flaw };
-        let about = |width: u64| {
+        let disk = |flaw| Action::Disk { node, kind: flaw };
+        let sample_within = |width: u64| {
             let draws = self.draws(Purpose::Clock, u64::from(node.0));
-            let drawn = draws.below(0, 2 * width + 1);
-            i64::try_from(drawn).unwrap_or(0) - i64::try_from(width).unwrap_or(0)
+            let sampled = draws.below(0, 2 * width + 1);
+            i64::try_from(sampled).unwrap_or(0) - i64::try_from(width).unwrap_or(0)
         };
         match kind {
             FaultKind::Crash { disk, .. } => Action::Crash {
@@ -292,24 +299,24 @@ impl<'a> Planner<'a> {
             FaultKind::LostWrites { count, .. } => disk(DiskFault::LosesWrites(
                 u32::try_from(*count).unwrap_or(u32::MAX),
             )),
-            FaultKind::TornWrite { .. } => disk(DiskFault::Tears),
+            FaultKind::TornWrite { .. } => disk(DiskFault::TornWrite),
             FaultKind::FullDisk { capacity, .. } => disk(DiskFault::Full(*capacity)),
             FaultKind::FailingDisk { p, .. } => disk(DiskFault::Fails(*p)),
-            FaultKind::Skew { offset, .. } => Action::Skew {
+            FaultKind::Skew { offset, .. } => Action::ClockSkew {
                 node,
                 by: match offset {
                     Skew::By(offset) => offset.as_nanos(),
-                    Skew::Within(width) => about(width.as_nanos().min(1 << 61)),
+                    Skew::Within(width) => sample_within(width.as_nanos().min(1 << 61)),
                 },
             },
-            FaultKind::Drift { rate, .. } => Action::Drift {
+            FaultKind::Drift { rate, .. } => Action::ClockDrift {
                 node,
                 ppm: match rate {
                     Drift::Ppm(ppm) => i64::from(*ppm),
-                    Drift::Within(width) => about(u64::from(*width)),
+                    Drift::Within(width) => sample_within(u64::from(*width)),
                 },
             },
-            FaultKind::Step { by, .. } => Action::Step {
+            FaultKind::Step { by, .. } => Action::ClockStep {
                 node,
                 by: by.as_nanos(),
             },
@@ -320,63 +327,69 @@ impl<'a> Planner<'a> {
             | FaultKind::OneWay { .. }
             | FaultKind::Bridge { .. }
             | FaultKind::MajorityRing { .. }
-            | FaultKind::Isolate { .. } => unreachable!("these are planned apart"),
+            | FaultKind::Isolate { .. } => unreachable!("these fault kinds are planned separately"),
         }
     }
 
-    /// One behaviour of a Byzantine process: the engine sees to what happens on the wire, the program to the rest.
-    fn turn(
+    /// Returns the action for one Byzantine behavior.
+    ///
+    /// The engine implements delays and forged senders. All other behaviors run inside the node, and are appended to
+    /// its list.
+    fn byzantine_action(
         &self,
         node: NodeId,
-        place: u64,
-        behaviour: &Behaviour,
-        own: &mut Vec<byzantine::Behaviour>,
+        index: u64,
+        behavior: &BehaviorSpec,
+        own: &mut Vec<byzantine::ByzantineBehavior>,
     ) -> Action {
-        // All is what a behaviour is about if it names nobody.
-        let some = |set: &NodeSet| match set {
+        // An empty target list means all nodes.
+        let targets = |set: &NodeSet| match set {
             NodeSet::All => Vec::new(),
-            set => self.resolve(set, place),
+            set => self.resolve(set, index),
         };
-        let of_the_program = match behaviour {
-            Behaviour::Delay { by } => return Action::Delay { node, by: *by },
-            Behaviour::Forge { sender } => {
-                return Action::Forge {
+        let node_behavior = match behavior {
+            BehaviorSpec::Delay { by } => return Action::DelaySends { node, by: *by },
+            BehaviorSpec::Forge { sender } => {
+                return Action::ForgeSender {
                     node,
                     sender: NodeId(*sender),
                 };
             }
-            Behaviour::Silent { kinds, to } => byzantine::Behaviour::Silent {
+            BehaviorSpec::Silent { kinds, to } => byzantine::ByzantineBehavior::Silent {
                 kinds: kinds.clone(),
-                to: some(to),
+                to: targets(to),
             },
-            Behaviour::Equivocate { kinds, values, to } => byzantine::Behaviour::Equivocate {
+            BehaviorSpec::Equivocate { kinds, values, to } => {
+                byzantine::ByzantineBehavior::Equivocate {
+                    kinds: kinds.clone(),
+                    values: values.clone(),
+                    to: targets(to),
+                }
+            }
+            BehaviorSpec::Mutate { kinds } => byzantine::ByzantineBehavior::Mutate {
                 kinds: kinds.clone(),
-                values: values.clone(),
-                to: some(to),
             },
-            Behaviour::Mutate { kinds } => byzantine::Behaviour::Mutate {
+            BehaviorSpec::Replay { kinds } => byzantine::ByzantineBehavior::Replay {
                 kinds: kinds.clone(),
             },
-            Behaviour::Replay { kinds } => byzantine::Behaviour::Replay {
-                kinds: kinds.clone(),
-            },
-            Behaviour::Flood { copies, kinds } => byzantine::Behaviour::Flood {
+            BehaviorSpec::Flood { copies, kinds } => byzantine::ByzantineBehavior::Flood {
                 kinds: kinds.clone(),
                 copies: u32::try_from(copies - 1).unwrap_or(u32::MAX),
             },
         };
-        own.push(of_the_program);
-        Action::Turn {
+        own.push(node_behavior);
+        Action::Byzantine {
             node,
-            behaviour: u8::try_from(own.len() - 1).expect("the format allows 64 behaviours"),
+            behavior: u8::try_from(own.len() - 1)
+                .expect("the parser should allow at most 64 behaviors"),
         }
     }
 
-    /// Who is cut from whom, if the fault is a partition.
-    fn cut(&self, kind: &FaultKind) -> Option<(Cut, Option<Flap>)> {
+    /// Returns the links to cut and the flapping pattern, if the fault is a partition.
+    fn cut(&self, kind: &FaultKind) -> Option<(NetworkPartition, Option<Flap>)> {
         let nodes = self.scenario.nodes;
         let set =
-            |set: &NodeSet, place| -> Nodes { self.resolve(set, place).into_iter().collect() };
+            |set: &NodeSet, index| -> NodeBitSet { self.resolve(set, index).into_iter().collect() };
         let cut = match kind {
             FaultKind::Partition { groups, .. } => {
                 let mut of = vec![u32::MAX; nodes as usize];
@@ -385,9 +398,11 @@ impl<'a> Planner<'a> {
                         of[node.index()] = group;
                     }
                 }
-                Cut::Groups(of)
+                NetworkPartition::Groups(of)
             }
-            FaultKind::OneWay { from, to, .. } => Cut::OneWay(set(from, 0), set(to, 1)),
+            FaultKind::OneWay { from, to, .. } => {
+                NetworkPartition::OneWay(set(from, 0), set(to, 1))
+            }
             FaultKind::Bridge { node, .. } => {
                 let half = (nodes - 1) / 2;
                 let rank = |other: u32| other - u32::from(other > *node);
@@ -395,66 +410,70 @@ impl<'a> Planner<'a> {
                     other if other == *node => u32::MAX,
                     other => u32::from(rank(other) >= half),
                 };
-                Cut::Groups((0..nodes).map(side).collect())
+                NetworkPartition::Groups((0..nodes).map(side).collect())
             }
-            FaultKind::MajorityRing { .. } => Cut::MajorityRing((0..nodes).collect()),
-            FaultKind::Isolate { node, .. } => Cut::Isolated(set(node, 0)),
+            FaultKind::MajorityRing { .. } => NetworkPartition::MajorityRing((0..nodes).collect()),
+            FaultKind::Isolate { node, .. } => NetworkPartition::Isolated(set(node, 0)),
             _ => return None,
         };
         Some((cut, kind.flap()))
     }
 }
 
-fn sampler(law: &Delay) -> Sampler {
-    law.sampler()
-        .expect("a scenario that was read has laws of delay")
+fn sampler(distribution: &Delay) -> Sampler {
+    distribution
+        .sampler()
+        .expect("the parser should have validated the delay distribution")
 }
 
-/// What a fault does and when: `crash after 2 sends`.
-pub(super) fn in_words(fault: &Fault) -> String {
-    let mut words = fault.kind.words();
+/// Describes the action and timing of a fault: `crash after 2 sends`.
+pub(super) fn describe(fault: &FaultSpec) -> String {
+    let mut text = fault.kind.display_name();
     match &fault.kind {
-        FaultKind::Byzantine { behaviour, .. } => {
-            let names: Vec<&str> = behaviour.iter().map(Behaviour::name).collect();
-            words.push_str(&format!(" ({})", names.join(", ")));
+        FaultKind::Byzantine {
+            behaviors: behavior,
+            ..
+        } => {
+            let names: Vec<&str> = behavior.iter().map(BehaviorSpec::name).collect();
+            text.push_str(&format!(" ({})", names.join(", ")));
         }
         FaultKind::Skew { offset, .. } => match offset {
-            Skew::By(offset) => words.push_str(&format!(" of {offset}")),
-            Skew::Within(width) => words.push_str(&format!(" within {width}")),
+            Skew::By(offset) => text.push_str(&format!(" of {offset}")),
+            Skew::Within(width) => text.push_str(&format!(" within {width}")),
         },
         FaultKind::Drift { rate, .. } => match rate {
-            Drift::Ppm(ppm) => words.push_str(&format!(" of {ppm} ppm")),
-            Drift::Within(width) => words.push_str(&format!(" within {width} ppm")),
+            Drift::Ppm(ppm) => text.push_str(&format!(" of {ppm} ppm")),
+            Drift::Within(width) => text.push_str(&format!(" within {width} ppm")),
         },
-        FaultKind::Chaos(_) => words.push_str(", which only `stormglass check` draws"),
-        FaultKind::Step { by, .. } => words.push_str(&format!(" of {by}")),
+        FaultKind::Chaos(_) => text.push_str(", injected only by `stormglass check`"),
+        FaultKind::Step { by, .. } => text.push_str(&format!(" of {by}")),
         FaultKind::Churn { from, until, .. } => {
-            if *from > Span::ZERO {
-                words.push_str(&format!(" from {from}"));
+            if *from > SimDuration::ZERO {
+                text.push_str(&format!(" from {from}"));
             }
             if let Some(until) = until {
-                words.push_str(&format!(" until {until}"));
+                text.push_str(&format!(" until {until}"));
             }
         }
         _ => (),
     }
-    if let Some(mark) = fault.kind.aim() {
-        words.push_str(&format!(" of who left {mark} last"));
+    if let Some(mark) = fault.kind.target_mark() {
+        text.push_str(&format!(" of the node that last recorded the mark {mark}"));
     }
     match &fault.trigger {
         None => (),
-        Some(Trigger::At(at)) => words.push_str(&format!(" at {at}")),
-        Some(Trigger::Between(first, last)) => {
-            words.push_str(&format!(" between {first} and {last}"));
+        Some(TriggerSpec::At(at)) => text.push_str(&format!(" at {at}")),
+        Some(TriggerSpec::Between(first, last)) => {
+            text.push_str(&format!(" between {first} and {last}"));
         }
-        Some(Trigger::When(event)) => {
-            words.push(' ');
-            words.push_str(&event_in_words(event));
+        Some(TriggerSpec::When(event)) => {
+            text.push(' ');
+            text.push_str(&describe_trigger_event(event));
         }
     }
     match fault.end {
-        Lasting::Forever => (),
-        Lasting::Until(at) => {
+        FaultDuration::Forever => (),
+        FaultDuration::Until(at) => {
             let ends = match &fault.kind {
                 FaultKind::Crash { .. } => "restart at",
                 FaultKind::Partition { .. }
@@ -464,28 +483,32 @@ pub(super) fn in_words(fault: &Fault) -> String {
                 | FaultKind::Isolate { .. } => "heal at",
                 _ => "until",
             };
-            words.push_str(&format!(", {ends} {at}"));
+            text.push_str(&format!(", {ends} {at}"));
         }
-        Lasting::For(span) | Lasting::Again(span) => words.push_str(&format!(", for {span}")),
+        FaultDuration::For(span) | FaultDuration::Recurring(span) => {
+            text.push_str(&format!(", for {span}"))
+        }
     }
     if let Some(every) = fault.every {
-        words.push_str(&format!(", every {every}"));
-        if let Some(last) = fault.last {
-            words.push_str(&format!(" until {last}"));
+        text.push_str(&format!(", every {every}"));
+        if let Some(last) = fault.repeat_until {
+            text.push_str(&format!(" until {last}"));
         }
     }
-    words
+    text
 }
 
-fn event_in_words(event: &TriggerEvent) -> String {
-    let times = |n: u64, what: &str| {
+fn describe_trigger_event(event: &TriggerEvent) -> String {
+    let times = |n: u64, noun: &str| {
         let s = if n == 1 { "" } else { "s" };
-        format!("after {n} {what}{s}")
+        format!("after {n} {noun}{s}")
     };
     match event {
         TriggerEvent::AfterSends(n) => times(*n, "send"),
-        TriggerEvent::AfterReceipts(n) => times(*n, "receipt"),
-        TriggerEvent::AfterRecv { kind, count } => times(*count, &format!("{kind} receipt")),
+        TriggerEvent::AfterReceipts(n) => times(*n, "received message"),
+        TriggerEvent::AfterRecv { kind, count } => {
+            times(*count, &format!("received {kind} message"))
+        }
         TriggerEvent::AfterWrites(n) => times(*n, "write"),
         TriggerEvent::AfterEffects(n) => times(*n, "effect"),
         TriggerEvent::Mark { name, count } => times(*count, &format!("{name} mark")),

@@ -1,41 +1,43 @@
-//! From a scenario to what the simulator takes.
+//! Translates a scenario into the simulator's configuration.
 
 mod faults;
 mod network;
-mod split;
+mod partitions;
 
 use std::collections::BTreeSet;
 
-use sim_core::kernel::canonical::Fold;
+use sim_core::kernel::canonical::StableHasher;
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::random::{Key, Purpose};
-use sim_core::kernel::time::Span;
-use sim_core::sim::{self, Action, Expiries, Limits, Outcome, Repeat, Setup};
+use sim_core::kernel::random::{DrawKey, Purpose};
+use sim_core::kernel::time::SimDuration;
+use sim_core::sim::{self, Action, Limits, Repeat, ScriptedExpiries, Setup, SimOutcome};
 
 use super::FaultReport;
-use super::cluster::Latency;
-use crate::format::{Expiry, Interval, Place, Scenario, Schedule, StopWhen, Timing};
+use super::cluster::LatencyMode;
+use crate::format::{
+    RequestInterval, RequestSchedule, Scenario, ScriptedTimer, SourceSpan, StopWhen, Timing,
+};
 use crate::stage::ScheduledJob;
 
-pub(super) use faults::{Faults, faults};
-pub(super) use network::is_uniform;
-pub use split::Split;
-pub(super) use split::splits;
+pub(super) use faults::{PlannedFaults, faults};
+pub(super) use network::has_uniform_latency;
+pub use partitions::PartitionLayout;
+pub(super) use partitions::partition_layouts;
 
-/// Everything about the run but the protocol and its workload.
-pub(super) fn setup(scenario: &Scenario, faults: Vec<sim::Fault>, latency: Latency) -> Setup {
+/// Returns the configuration of the run, excluding the protocol and the workload.
+pub(super) fn setup(scenario: &Scenario, faults: Vec<sim::Fault>, latency: LatencyMode) -> Setup {
     let stop = scenario.stop;
     Setup {
         nodes: scenario.nodes,
         seed: scenario.seed,
         network: network::network(scenario, latency),
         faults,
-        counted: number(scenario.faults.len()) + network::counted(scenario),
+        counted_faults: to_u32(scenario.faults.len()) + network::fault_count(scenario),
         limits: Limits {
-            at: stop.at,
-            when_quiescent: stop.when == StopWhen::Quiescent,
-            events: stop.events,
-            memory: stop.memory,
+            max_time: stop.at,
+            stop_when_quiescent: stop.when == StopWhen::Quiescent,
+            max_events: stop.events,
+            max_memory: stop.memory,
         },
         timers_first: faults::timers_first(scenario),
         expiries: match &scenario.timing {
@@ -45,24 +47,24 @@ pub(super) fn setup(scenario: &Scenario, faults: Vec<sim::Fault>, latency: Laten
     }
 }
 
-fn expiries(timers: &[Expiry]) -> Expiries {
-    let mut all = Expiries::default();
-    for Expiry { node, kind, at } in timers {
+fn expiries(timers: &[ScriptedTimer]) -> ScriptedExpiries {
+    let mut all = ScriptedExpiries::default();
+    for ScriptedTimer { node, kind, at } in timers {
         all.add(NodeId(*node), kind.clone(), *at);
     }
     all
 }
 
-/// What a line of the workload asks, of whom and when.
-pub(super) fn order(scenario: &Scenario, place: usize) -> ScheduledJob {
-    let job = &scenario.workload[place];
-    let before = scenario.workload[..place].iter();
-    let alike = alike(before.map(|other| other.text.as_str()), &job.text);
-    // Its draws depend on what it says, not on its place in the list.
-    let name = name(&job.text, alike);
+/// Translates one workload job into its request, target nodes and schedule.
+pub(super) fn scheduled_job(scenario: &Scenario, index: usize) -> ScheduledJob {
+    let job = &scenario.workload[index];
+    let before = scenario.workload[..index].iter();
+    let duplicates = count_equal(before.map(|other| other.text.as_str()), &job.text);
+    // The draws of a job are keyed by its text, not by its index.
+    let key = draw_key(&job.text, duplicates);
     let (at, repeat) = match &job.schedule {
-        Schedule::Once { at } => (*at, None),
-        Schedule::Repeated {
+        RequestSchedule::Once { at } => (*at, None),
+        RequestSchedule::Repeated {
             every,
             ramp,
             from,
@@ -70,19 +72,19 @@ pub(super) fn order(scenario: &Scenario, place: usize) -> ScheduledJob {
             count,
         } => {
             let repeat = Repeat {
-                every: gaps(every, name),
+                every: interarrival_times(every, key),
                 ramp: *ramp,
-                until: until.unwrap_or(Span::MAX),
+                until: until.unwrap_or(SimDuration::MAX),
                 count: count.unwrap_or(u64::MAX),
             };
             (*from, Some(repeat))
         }
     };
-    let draws = Key::new(scenario.seed, Purpose::Selection).at(1, name);
+    let draws = DrawKey::new(scenario.seed, Purpose::Selection).at(1, key);
     let mut nodes = job.node.resolve(scenario.nodes, draws);
-    nodes.retain(|node| scenario.protocol.takes_requests(*node));
-    // Who repeats a job counts its own requests: the text says which time it is.
-    let again = |operation: &usize, _| *operation;
+    nodes.retain(|node| scenario.protocol.accepts_requests(*node));
+    // A repeated job reuses the same operation. The code that issues the requests numbers them.
+    let nth_request = |operation: &usize, _| *operation;
     ScheduledJob {
         numbered: job.numbered,
         job: sim::Job {
@@ -90,67 +92,67 @@ pub(super) fn order(scenario: &Scenario, place: usize) -> ScheduledJob {
             repeat,
             nodes,
             request: job.operation,
-            again,
+            nth_request,
         },
     }
 }
 
-/// The time between two requests of the job of this name.
-fn gaps(every: &Interval, name: u64) -> sim::Every {
+/// Returns the interarrival times of a job. The job's key selects the random stream.
+fn interarrival_times(every: &RequestInterval, key: u64) -> sim::Interarrival {
     match every {
-        Interval::Period(period) => sim::Every::Period(*period),
-        Interval::Drawn(law) => sim::Every::Drawn {
-            law: law
+        RequestInterval::Period(period) => sim::Interarrival::Period(*period),
+        RequestInterval::Random(distribution) => sim::Interarrival::Random {
+            distribution: distribution
                 .sampler()
-                .expect("a scenario that was read has laws of delay"),
-            stream: name,
+                .expect("the parser should have validated the delay distribution"),
+            stream: key,
         },
     }
 }
 
-/// A number for the `alike`-th item that says `text`.
-fn name(text: &str, alike: usize) -> u64 {
-    let mut fold = Fold::default();
-    fold.bytes(text.as_bytes());
-    fold.word(alike as u64);
-    fold.digest()
+/// Hashes the text of a list item and the number of identical items before it into a key for its draws.
+fn draw_key(text: &str, duplicates: usize) -> u64 {
+    let mut fold = StableHasher::default();
+    fold.write_bytes(text.as_bytes());
+    fold.write_word(duplicates as u64);
+    fold.finish()
 }
 
-/// How many of `texts` say `text` as well.
-fn alike<'a>(texts: impl Iterator<Item = &'a str>, text: &str) -> usize {
+/// Counts the items of `texts` that are equal to `text`.
+fn count_equal<'a>(texts: impl Iterator<Item = &'a str>, text: &str) -> usize {
     texts.filter(|other| *other == text).count()
 }
 
-/// All faults with what they do, in the order of their numbers; none where a fault of the network cannot strike.
+/// Returns a report for each fault, indexed by fault number. The entry is `None` for a network fault that cannot fire.
 fn all_faults(scenario: &Scenario) -> Vec<Option<FaultReport>> {
-    let of_the_scenario = scenario.faults.iter().map(|fault| {
+    let scenario_faults = scenario.faults.iter().map(|fault| {
         Some(FaultReport {
             id: format!("faults[{}]", fault.index),
-            what: faults::in_words(fault),
+            description: faults::describe(fault),
             fired: 0,
-            may_rest: fault.kind.chaos().is_some(),
-            place: Some(fault.place),
+            is_optional: fault.kind.chaos().is_some(),
+            span: Some(fault.span),
         })
     });
-    of_the_scenario.chain(network::faults(scenario)).collect()
+    scenario_faults.chain(network::faults(scenario)).collect()
 }
 
-/// What each fault is called in a trace, by its number: `faults[0]: crash after 2 sends`.
+/// Returns the name of each fault in a trace, indexed by fault number: `faults[0]: crash after 2 sends`.
 pub(super) fn fault_names(scenario: &Scenario) -> Vec<String> {
-    let name = |fault: Option<FaultReport>| match fault {
-        Some(fault) => format!("{}: {}", fault.id, fault.what),
+    let name_of = |fault: Option<FaultReport>| match fault {
+        Some(fault) => format!("{}: {}", fault.id, fault.description),
         None => "network".to_owned(),
     };
-    all_faults(scenario).into_iter().map(name).collect()
+    all_faults(scenario).into_iter().map(name_of).collect()
 }
 
-/// Where each fault is written, by its number.
-pub(super) fn fault_places(scenario: &Scenario) -> Vec<Option<Place>> {
-    let place = |fault: Option<FaultReport>| fault.and_then(|fault| fault.place);
-    all_faults(scenario).into_iter().map(place).collect()
+/// Returns the source location of each fault, indexed by fault number.
+pub(super) fn fault_spans(scenario: &Scenario) -> Vec<Option<SourceSpan>> {
+    let span_of = |fault: Option<FaultReport>| fault.and_then(|fault| fault.span);
+    all_faults(scenario).into_iter().map(span_of).collect()
 }
 
-/// All faults with how often they struck: those of the network first.
+/// Returns all faults with the number of times each one fired, network faults first.
 pub(super) fn fault_reports(scenario: &Scenario, counts: &[sim::FaultCount]) -> Vec<FaultReport> {
     let counted = |(fault, count): (Option<FaultReport>, &sim::FaultCount)| {
         let fired = count.fired;
@@ -165,32 +167,34 @@ pub(super) fn fault_reports(scenario: &Scenario, counts: &[sim::FaultCount]) -> 
     all.into_iter().flatten().collect()
 }
 
-/// The processes that were not correct in a run: who was down for good, who was Byzantine, who omitted messages. A fault of
-/// several processes makes all of them faulty once it has struck one.
-pub(super) fn faulty(scenario: &Scenario, outcome: &Outcome) -> BTreeSet<NodeId> {
+/// Returns the nodes that were faulty in a run: permanently crashed, Byzantine, or omitting messages.
+///
+/// A fault that targets several nodes makes all of them faulty once it has fired on any of them.
+pub(super) fn faulty_nodes(scenario: &Scenario, outcome: &SimOutcome) -> BTreeSet<NodeId> {
     let fired = |fault: &sim::Fault| {
         let count = outcome.faults.get(fault.number as usize);
         count.is_some_and(|count| count.fired > 0)
     };
-    let struck: Vec<sim::Fault> = faults(scenario).list.into_iter().filter(fired).collect();
-    // The run may end before a process comes back that is down for a while.
-    let comes_back = |node: &NodeId| {
+    let fired_faults: Vec<sim::Fault> = faults(scenario).list.into_iter().filter(fired).collect();
+    // A node with a scheduled restart is not faulty, even if the run ends before the restart.
+    let restarts = |node: &NodeId| {
         let crashes = |fault: &&sim::Fault| matches!(fault.action, Action::Crash { node: it, .. } if it == *node);
-        let mut crashes = struck.iter().filter(crashes).peekable();
-        crashes.peek().is_some() && crashes.all(|fault| fault.lasting != sim::Lasting::Forever)
+        let mut crashes = fired_faults.iter().filter(crashes).peekable();
+        crashes.peek().is_some()
+            && crashes.all(|fault| fault.duration != sim::FaultDuration::Forever)
     };
     let down = outcome.crashed.keys().copied();
-    let down = down.filter(|node| !comes_back(node));
-    let failed = struck.iter().filter_map(|fault| match fault.action {
-        Action::Turn { node, .. }
-        | Action::Delay { node, .. }
-        | Action::Forge { node, .. }
+    let down = down.filter(|node| !restarts(node));
+    let failed = fired_faults.iter().filter_map(|fault| match fault.action {
+        Action::Byzantine { node, .. }
+        | Action::DelaySends { node, .. }
+        | Action::ForgeSender { node, .. }
         | Action::Omit { node, .. } => Some(node),
         _ => None,
     });
     failed.chain(down).collect()
 }
 
-fn number(n: usize) -> u32 {
-    u32::try_from(n).expect("fewer than 2^32 faults")
+fn to_u32(n: usize) -> u32 {
+    u32::try_from(n).expect("there should be fewer than 2^32 faults")
 }

@@ -1,47 +1,49 @@
-//! The network of a scenario as the simulator takes it, and the numbers under which its faults are counted.
+//! Translates the network of a scenario into the simulator's network model, and numbers the network faults.
 
 use std::fmt::Display;
 use std::sync::Arc;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::random::{Delay, Key, Purpose};
-use sim_core::kernel::time::Span;
+use sim_core::kernel::random::{Delay, DrawKey, Purpose};
+use sim_core::kernel::time::SimDuration;
 use sim_core::sim::{
-    self, Bandwidth, ChannelNumbers, Distances, MeasuredChannel, SingleCopies, Stabilisation,
+    self, Bandwidth, ChannelFaultNumbers, Distances, MessageScript, PartialSynchrony,
+    RecordedChannel,
 };
 
 use super::super::FaultReport;
-use super::super::cluster::Latency;
-use super::{alike, name, number};
+use super::super::cluster::LatencyMode;
+use super::{count_equal, draw_key, to_u32};
 use crate::format::{
-    ChannelModel, Delivery, Guarantee, Links, Loss, Place, Regions, Scenario, SingleMessage, Timing,
+    AssumedGuarantee, ChannelSpec, LinkSpec, Loss, MessageSelector, Regions, Scenario,
+    ScriptedDelivery, SourceSpan, Timing,
 };
 use crate::overlay::Shape;
 
-/// The network of a scenario; its faults are numbered after those of the scenario.
-pub(super) fn network(scenario: &Scenario, latency: Latency) -> sim::Network {
-    let mut network = sim::Network::new(scenario.nodes);
+/// Builds the network model. Network faults are numbered after the scenario's faults.
+pub(super) fn network(scenario: &Scenario, latency: LatencyMode) -> sim::NetworkModel {
+    let mut network = sim::NetworkModel::new(scenario.nodes);
     network.overlay = scenario.overlay.clone();
-    network.shared = scenario.topology == Shape::Bus;
+    network.shared_medium = scenario.topology == Shape::Bus;
     network.checksum = scenario.network.checksum;
     if let Timing::PartiallySynchronous { gst, bound } = scenario.timing
-        && latency == Latency::AsWritten
+        && latency == LatencyMode::Configured
     {
-        network.stabilisation = Some(Stabilisation { gst, bound });
+        network.partial_synchrony = Some(PartialSynchrony { gst, bound });
     }
-    if latency == Latency::AsWritten {
+    if latency == LatencyMode::Configured {
         network.distances = distances(scenario);
     }
     network.deliveries = scenario.network.deliver.as_deref().map(deliveries);
-    network.late = late(scenario).filter(|_| latency == Latency::AsWritten);
-    // An assumed link keeps its promise because the network does.
-    network.holds = scenario.links.is_assumed();
-    network.authentic = scenario.links == Links::Assumed(Guarantee::Authenticated);
-    let in_order = scenario.links == Links::Assumed(Guarantee::Fifo);
-    let law = |channel: &ChannelModel, first: u32| {
-        let law = law(channel, latency, first);
-        // An assumed link loses nothing: what waits for its turn waits as long as it takes.
-        let bandwidth = law.bandwidth.map(|bandwidth| Bandwidth {
+    network.delayed = late(scenario).filter(|_| latency == LatencyMode::Configured);
+    // The network itself implements the guarantees of an assumed link.
+    network.buffer_during_partition = scenario.links.is_assumed();
+    network.authenticated = scenario.links == LinkSpec::Assumed(AssumedGuarantee::Authenticated);
+    let in_order = scenario.links == LinkSpec::Assumed(AssumedGuarantee::Fifo);
+    let model = |channel: &ChannelSpec, first: u32| {
+        let model = channel_model(channel, latency, first);
+        // An assumed link never loses messages, so its queue is unbounded.
+        let bandwidth = model.bandwidth.map(|bandwidth| Bandwidth {
             queue: if scenario.links.is_assumed() {
                 u64::MAX
             } else {
@@ -49,7 +51,7 @@ pub(super) fn network(scenario: &Scenario, latency: Latency) -> sim::Network {
             },
             ..bandwidth
         });
-        let recorded = law.recorded.map(|recorded| MeasuredChannel {
+        let recorded = model.recorded.map(|recorded| RecordedChannel {
             queue: if scenario.links.is_assumed() {
                 u64::MAX
             } else {
@@ -58,110 +60,118 @@ pub(super) fn network(scenario: &Scenario, latency: Latency) -> sim::Network {
             ..recorded
         });
         sim::ChannelModel {
-            fifo: law.fifo || in_order,
+            fifo: model.fifo || in_order,
             bandwidth,
             recorded,
-            ..law
+            ..model
         }
     };
-    let mut first = number(scenario.faults.len());
-    network.law = law(&scenario.network.everywhere, first);
-    for (place, between) in scenario.network.between.iter().enumerate() {
+    let mut first = to_u32(scenario.faults.len());
+    network.default_channel = model(&scenario.network.default_channel, first);
+    for (index, between) in scenario.network.between.iter().enumerate() {
         first += 4;
-        let texts = scenario.network.between[..place].iter();
-        let alike = alike(texts.map(|other| other.text.as_str()), &between.text);
+        let texts = scenario.network.between[..index].iter();
+        let duplicates = count_equal(texts.map(|other| other.text.as_str()), &between.text);
         let draws = |end| {
-            let key = Key::new(scenario.seed, Purpose::Selection);
-            key.at(end, name(&between.text, alike))
+            let key = DrawKey::new(scenario.seed, Purpose::Selection);
+            key.at(end, draw_key(&between.text, duplicates))
         };
-        let set = |nodes: &crate::format::NodeSet, end| -> sim::Nodes {
+        let set = |nodes: &crate::format::NodeSet, end| -> sim::NodeBitSet {
             let nodes = nodes.resolve(scenario.nodes, draws(end));
             nodes.into_iter().collect()
         };
-        // Faults and jobs draw under the numbers 0 and 1.
+        // Streams 0 and 1 are used by faults and jobs.
         let (from, to) = (set(&between.from, 2), set(&between.to, 3));
-        let law = law(&channel(scenario, place), first);
+        let model = model(&channel(scenario, index), first);
         if between.both {
-            network.between.push(sim::Between {
+            network.overrides.push(sim::ChannelOverride {
                 from: to.clone(),
                 to: from.clone(),
-                law: law.clone(),
+                model: model.clone(),
             });
         }
-        network.between.push(sim::Between { from, to, law });
+        network
+            .overrides
+            .push(sim::ChannelOverride { from, to, model });
     }
     network
 }
 
-fn deliveries(listed: &[Delivery]) -> SingleCopies {
+fn deliveries(listed: &[ScriptedDelivery]) -> MessageScript {
     copies(listed.iter().map(|one| (&one.message, one.at)))
 }
 
-fn late(scenario: &Scenario) -> Option<sim::Late> {
+fn late(scenario: &Scenario) -> Option<sim::DelayedMessages> {
     let late = &scenario.network.late;
-    (!late.is_empty()).then(|| sim::Late {
+    (!late.is_empty()).then(|| sim::DelayedMessages {
         copies: copies(late.iter().map(|one| (&one.message, Some(one.by)))),
-        number: number(scenario.faults.len()) + of_laws(scenario),
+        number: to_u32(scenario.faults.len()) + channel_fault_count(scenario),
     })
 }
 
-fn copies<'m>(listed: impl Iterator<Item = (&'m SingleMessage, Option<Span>)>) -> SingleCopies {
-    let mut all = SingleCopies::default();
+fn copies<'m>(
+    listed: impl Iterator<Item = (&'m MessageSelector, Option<SimDuration>)>,
+) -> MessageScript {
+    let mut all = MessageScript::default();
     for (message, time) in listed {
-        let sort = (
+        let key = (
             NodeId(message.from),
             NodeId(message.to),
             message.kind.clone(),
         );
-        all.add(sort, message.number, time);
+        all.add(key, message.number, time);
     }
     all
 }
 
-/// What the places of nodes add to the latency.
+/// Returns the latency that the geographic placement of nodes adds.
 fn distances(scenario: &Scenario) -> Distances {
     match &scenario.network.regions {
-        Some(Regions { names, delays, of }) => Distances::Regions {
-            of: of.clone(),
-            count: number(names.len()),
+        Some(Regions {
+            names,
+            delays,
+            node_regions,
+        }) => Distances::Regions {
+            node_regions: node_regions.clone(),
+            count: to_u32(names.len()),
             delays: delays.clone(),
         },
-        None if scenario.lengths.is_empty() => Distances::None,
-        None => Distances::Channels(scenario.lengths.clone()),
+        None if scenario.edge_delays.is_empty() => Distances::None,
+        None => Distances::Channels(scenario.edge_delays.clone()),
     }
 }
 
-/// What happens where the entry `place` of `network.between` holds.
-fn channel(scenario: &Scenario, place: usize) -> ChannelModel {
-    scenario.network.between[place]
-        .differs
-        .over(&scenario.network.everywhere)
+/// Returns the channel model of one entry of `network.between`, applied on top of the default model.
+fn channel(scenario: &Scenario, index: usize) -> ChannelSpec {
+    scenario.network.between[index]
+        .changes
+        .apply_to(&scenario.network.default_channel)
 }
 
-fn law(channel: &ChannelModel, latency: Latency, first: u32) -> sim::ChannelModel {
+fn channel_model(channel: &ChannelSpec, latency: LatencyMode, first: u32) -> sim::ChannelModel {
     let delay = match latency {
-        Latency::AsWritten => channel.latency.clone(),
-        Latency::Unit => Delay::Fixed(Span::from_millis(1)),
+        LatencyMode::Configured => channel.latency.clone(),
+        LatencyMode::Unit => Delay::Fixed(SimDuration::from_millis(1)),
     };
     let bandwidth = channel.bandwidth.map(|rate| Bandwidth {
         bits_per_second: rate.bits_per_second(),
         queue: channel.queue,
     });
-    let recorded = channel.recorded.as_ref().map(|recording| MeasuredChannel {
-        conditions: Arc::clone(&recording.conditions),
+    let recorded = channel.recorded.as_ref().map(|recording| RecordedChannel {
+        trace: Arc::clone(&recording.conditions),
         queue: channel.queue,
     });
     sim::ChannelModel {
         latency: delay
             .sampler()
-            .expect("a scenario that was read has laws of delay"),
+            .expect("the parser should have validated the delay distribution"),
         loss: channel.loss,
         duplicate: channel.duplicate,
         corrupt: channel.corrupt,
         fifo: channel.fifo,
-        bandwidth: bandwidth.filter(|_| latency == Latency::AsWritten),
-        recorded: recorded.filter(|_| latency == Latency::AsWritten),
-        numbers: ChannelNumbers {
+        bandwidth: bandwidth.filter(|_| latency == LatencyMode::Configured),
+        recorded: recorded.filter(|_| latency == LatencyMode::Configured),
+        fault_numbers: ChannelFaultNumbers {
             loss: first,
             duplicate: first + 1,
             corrupt: first + 2,
@@ -170,11 +180,11 @@ fn law(channel: &ChannelModel, latency: Latency, first: u32) -> sim::ChannelMode
     }
 }
 
-/// Does every message take equally long? Then a run counts its own steps.
-pub(in crate::run) fn is_uniform(scenario: &Scenario) -> bool {
+/// Returns whether all messages have the same latency. If so, counting communication steps needs no second run.
+pub(in crate::run) fn has_uniform_latency(scenario: &Scenario) -> bool {
     let network = &scenario.network;
-    let channels = (0..network.between.len()).map(|place| channel(scenario, place));
-    let is_same = |channel: &ChannelModel| {
+    let channels = (0..network.between.len()).map(|index| channel(scenario, index));
+    let is_same = |channel: &ChannelSpec| {
         channel.latency == network.latency
             && channel.bandwidth.is_none()
             && channel.recorded.is_none()
@@ -183,54 +193,53 @@ pub(in crate::run) fn is_uniform(scenario: &Scenario) -> bool {
         && network.deliver.is_none()
         && network.late.is_empty()
         && matches!(distances(scenario), Distances::None)
-        && is_same(&network.everywhere)
+        && is_same(&network.default_channel)
         && channels.into_iter().all(|channel| is_same(&channel))
 }
 
-/// How many numbers the faults of the network take.
-pub(super) fn counted(scenario: &Scenario) -> u32 {
-    of_laws(scenario) + u32::from(!scenario.network.late.is_empty())
+/// Returns how many fault numbers the network uses.
+pub(super) fn fault_count(scenario: &Scenario) -> u32 {
+    channel_fault_count(scenario) + u32::from(!scenario.network.late.is_empty())
 }
 
-/// How many of them its laws take.
-fn of_laws(scenario: &Scenario) -> u32 {
-    4 * number(1 + scenario.network.between.len())
+/// Returns how many fault numbers the channel models use.
+fn channel_fault_count(scenario: &Scenario) -> u32 {
+    4 * to_u32(1 + scenario.network.between.len())
 }
 
-/// The faults of the network in the order of their numbers: id, what it does, where it is written; none that cannot
-/// strike.
+/// Returns a report for each network fault, ordered by fault number. The entry is `None` for a fault that cannot fire.
 pub(super) fn faults(scenario: &Scenario) -> Vec<Option<FaultReport>> {
     let network = &scenario.network;
-    let mut all = one_law("network", &network.everywhere, |field| match field {
-        "loss" => scenario.places.loss,
-        "duplicate" => scenario.places.duplicate,
-        "corrupt" => scenario.places.corrupt,
+    let mut all = channel_faults("network", &network.default_channel, |field| match field {
+        "loss" => scenario.spans.loss,
+        "duplicate" => scenario.spans.duplicate,
+        "corrupt" => scenario.spans.corrupt,
         _ => None,
     });
     if network.deliver.is_some() {
         all = vec![None; all.len()];
         all[0] = Some(FaultReport {
             id: "network.deliver".to_owned(),
-            what: "lets only these messages arrive".to_owned(),
+            description: "delivers only the listed messages".to_owned(),
             fired: 0,
-            may_rest: true,
-            place: None,
+            is_optional: true,
+            span: None,
         });
     }
-    for (place, between) in network.between.iter().enumerate() {
-        let id = format!("network.between[{place}]");
-        let mut own = one_law(&id, &channel(scenario, place), |_| Some(between.place));
-        // What an entry does not say itself is the network's, and may never meet a message here.
-        let differs = &between.differs;
-        let written = [
-            differs.loss.is_some(),
-            differs.duplicate.is_some(),
-            differs.corrupt.is_some(),
-            differs.is_limited() || differs.queue.is_some(),
+    for (index, between) in network.between.iter().enumerate() {
+        let id = format!("network.between[{index}]");
+        let mut own = channel_faults(&id, &channel(scenario, index), |_| Some(between.span));
+        // A fault that the entry inherits from the default model is not required to fire on these channels.
+        let overrides = &between.changes;
+        let is_overridden = [
+            overrides.loss.is_some(),
+            overrides.duplicate.is_some(),
+            overrides.corrupt.is_some(),
+            overrides.is_limited() || overrides.queue.is_some(),
         ];
-        for (fault, written) in own.iter_mut().zip(written) {
-            if let Some(fault) = fault.as_mut().filter(|_| !written) {
-                fault.may_rest = true;
+        for (fault, is_overridden) in own.iter_mut().zip(is_overridden) {
+            if let Some(fault) = fault.as_mut().filter(|_| !is_overridden) {
+                fault.is_optional = true;
             }
         }
         all.append(&mut own);
@@ -238,60 +247,62 @@ pub(super) fn faults(scenario: &Scenario) -> Vec<Option<FaultReport>> {
     if !network.late.is_empty() {
         all.push(Some(FaultReport {
             id: "network.late".to_owned(),
-            what: "lets single messages take longer".to_owned(),
+            description: "delays the listed messages".to_owned(),
             fired: 0,
-            may_rest: false,
-            place: None,
+            is_optional: false,
+            span: None,
         }));
     }
     all
 }
 
-fn one_law(
+fn channel_faults(
     id: &str,
-    channel: &ChannelModel,
-    place: impl Fn(&str) -> Option<Place>,
+    channel: &ChannelSpec,
+    span_of: impl Fn(&str) -> Option<SourceSpan>,
 ) -> Vec<Option<FaultReport>> {
-    let fault = |field: &str, what: String| FaultReport {
+    let fault = |field: &str, description: String| FaultReport {
         id: format!("{id}.{field}"),
-        what,
+        description,
         fired: 0,
-        may_rest: false,
-        place: place(field),
+        is_optional: false,
+        span: span_of(field),
     };
-    let with = |what: &str, p: &dyn Display| format!("{what} with probability {p}");
+    let with = |description: &str, p: &dyn Display| format!("{description} with probability {p}");
     let lost = match channel.loss {
         Loss::Bernoulli(p) => with("loses a message", &p),
         bursts @ Loss::GilbertElliott { .. } => format!("loses messages in {bursts}"),
     };
     vec![
         match &channel.recorded {
-            Some(recording) if recording.conditions.loses() => Some(fault(
+            Some(recording) if recording.conditions.is_lossy() => Some(fault(
                 "loss",
-                "loses messages, as the network did that was recorded".to_owned(),
+                "loses messages as in the recorded network trace".to_owned(),
             )),
             _ => (!channel.loss.is_never()).then(|| fault("loss", lost)),
         },
         (!channel.duplicate.is_never()).then(|| {
             fault(
                 "duplicate",
-                with("delivers a message twice", &channel.duplicate),
+                with("duplicates a message", &channel.duplicate),
             )
         }),
         (!channel.corrupt.is_never()).then(|| {
             fault(
                 "corrupt",
-                with("flips a bit of a message", &channel.corrupt),
+                with("flips a bit in a message", &channel.corrupt),
             )
         }),
         channel.is_limited().then(|| FaultReport {
-            // A queue that never overflows is no fault that never fired.
-            may_rest: true,
+            // A queue that never overflows is not reported as a fault that failed to fire.
+            is_optional: true,
             ..fault(
                 "queue",
                 match channel.bandwidth {
-                    Some(rate) => format!("drops what finds the queue full, at {rate}"),
-                    None => "drops what finds the queue full".to_owned(),
+                    Some(rate) => {
+                        format!("drops messages when the queue is full (bandwidth {rate})")
+                    }
+                    None => "drops messages when the queue is full".to_owned(),
                 },
             )
         }),

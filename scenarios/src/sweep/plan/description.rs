@@ -1,4 +1,4 @@
-//! What a sweep is, without its runs.
+//! Sweep metadata.
 
 use std::collections::BTreeMap;
 
@@ -8,79 +8,85 @@ use sim_core::trace::MODEL_VERSION;
 
 use crate::format::{Amount, Dimension, Scenario, Value};
 
-/// What a sweep is, without its runs: what `sweep.json` and each part begin with. A function of the file and the overrides.
+/// Sweep metadata, stored at the start of `sweep.json` and of each shard file. It depends only on the scenario file and
+/// the overrides.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Description {
-    /// The version of the program.
+pub struct SweepDescription {
+    /// Stormglass version.
     pub stormglass: String,
-    /// The version of these files.
+    /// File format version.
     pub format: u32,
-    /// The version of the meaning of a run.
+    /// Version of the simulation semantics.
     pub model_version: u32,
-    /// The name of the scenario.
+    /// Scenario name.
     pub scenario: String,
-    /// A hash over the ids of all runs, in order, and over what is expected of them: the name of the folder.
+    /// Hash of the run IDs in order, the assertions, the measured metrics and the predictions. It names the sweep
+    /// directory.
     pub scenario_hash: String,
-    /// What the nodes run.
+    /// Protocol name.
     pub protocol: String,
-    /// What the scenario asks.
+    /// Description of the scenario.
     pub about: String,
-    /// What varies.
+    /// Swept parameters and fields.
     pub axes: Vec<Axis>,
-    /// Runs of a point.
+    /// Number of runs per point and variant.
     pub seeds: u32,
-    /// The variants; the scenario itself is "".
+    /// Variant names. The empty string is the base scenario.
     pub variants: Vec<String>,
-    /// How many points there are.
+    /// Number of grid points.
     pub points: usize,
-    /// How many runs.
+    /// Total number of runs.
     pub runs: usize,
-    /// What the literature says, where it can be compared with the scenario itself.
+    /// Theoretical predictions that apply to the base scenario, by metric.
     #[serde(skip_serializing_if = "BTreeMap::is_empty", default)]
     pub theory: BTreeMap<String, Theory>,
-    /// What is expected of all runs together.
+    /// Assertions on the sweep as a whole.
     pub expect: Vec<String>,
 }
 
-impl PartialEq for Description {
-    fn eq(&self, other: &Description) -> bool {
-        // One value has one form.
+impl PartialEq for SweepDescription {
+    fn eq(&self, other: &SweepDescription) -> bool {
+        // Serialization is canonical, so equal values produce equal JSON.
         serde_json::to_string(self).ok() == serde_json::to_string(other).ok()
     }
 }
 
-/// A parameter, or a field, and its values.
+/// A swept parameter or field, with its values.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Axis {
-    /// The parameter, or the path of the field.
+    /// Parameter name or field path.
     pub name: String,
-    /// Numbers, texts, true or false.
+    /// The values as JSON numbers, strings or booleans.
     pub values: Vec<Box<RawValue>>,
-    /// If they are times, sizes or rates: what they are in `ns`, `bytes` or `bit/s`.
+    /// The values in base units (`ns`, `bytes` or `bit/s`), if they are durations, sizes or rates.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub amounts: Option<Amounts>,
 }
 
-/// Values with a unit as numbers.
+/// Axis values converted to a base unit.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Amounts {
-    /// `ns`, `bytes` or `bit/s`.
+    /// Base unit: `ns`, `bytes` or `bit/s`.
     pub unit: String,
-    /// One for each value.
+    /// One number per axis value.
     pub numbers: Vec<f64>,
 }
 
-/// What the literature says of a metric.
+/// A theoretical prediction for a metric.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Theory {
-    /// An expression over parameters; empty if figures were published, and no formula.
+    /// An expression over the parameters. Empty if the source gives a table of values instead.
     pub formula: String,
-    /// Where it says so; empty for the costs that `stormglass list protocols` prints.
+    /// Citation. Empty for the message costs that `stormglass list protocols` prints.
     #[serde(skip_serializing_if = "String::is_empty", default)]
     pub source: String,
 }
 
-pub(super) fn describe(scenario: &Scenario, variants: Vec<String>, points: usize) -> Description {
+pub(super) fn describe(
+    scenario: &Scenario,
+    variants: Vec<String>,
+    points: usize,
+) -> SweepDescription {
     let sweep = &scenario.sweep;
     let axes = sweep.axes.iter().map(|axis| {
         let values = axis.values.iter().map(json).collect();
@@ -92,7 +98,7 @@ pub(super) fn describe(scenario: &Scenario, variants: Vec<String>, points: usize
     });
     let seeds = sweep.seeds.count();
     let name = scenario.protocol_text.split('(').next().unwrap_or_default();
-    Description {
+    SweepDescription {
         stormglass: env!("CARGO_PKG_VERSION").to_owned(),
         format: 1,
         model_version: MODEL_VERSION,
@@ -110,7 +116,7 @@ pub(super) fn describe(scenario: &Scenario, variants: Vec<String>, points: usize
     }
 }
 
-/// The numbers of values that all have a unit, which is the same.
+/// Converts the values to their base unit. Returns `None` unless all are quantities of the same dimension.
 fn amounts(values: &[Value]) -> Option<Amounts> {
     let amount = |value: &Value| match value {
         Value::Amount(amount) => Some(*amount),
@@ -135,6 +141,6 @@ fn json(value: &Value) -> Box<RawValue> {
         Value::Text(_) | Value::Amount(_) => serde_json::Value::from(value.to_string()).to_string(),
         Value::Number(_) | Value::Bool(_) => value.to_string(),
     };
-    // What a finite number or true or false looks like is JSON; a text is made so.
+    // Finite numbers and booleans print as valid JSON, and strings were quoted above.
     RawValue::from_string(json).unwrap_or_else(|_| RawValue::NULL.to_owned())
 }

@@ -1,35 +1,35 @@
-//! A property of one port, asked of another one.
+//! Reuses a checker written for one port on another port.
 
-use super::{End, Fact, Finding, Moment, Property, Violation};
+use super::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use crate::kernel::port::{Ind, Port, Req};
 
-impl<'a, P: Port> Fact<'a, P> {
-    /// The same fact at another port, where its request or indication is something else, or nothing. Faults are the same at every
-    /// port.
-    pub fn through<Q: Port>(
+impl<'a, P: Port> Observation<'a, P> {
+    /// Converts this observation to the port `Q`. Returns `None` if the request or indication has no counterpart there.
+    /// Fault observations are passed through unchanged.
+    pub fn project<Q: Port>(
         &self,
         request: impl FnOnce(&'a Req<P>) -> Option<&'a Req<Q>>,
         indication: impl FnOnce(&'a Ind<P>) -> Option<&'a Ind<Q>>,
-    ) -> Option<Fact<'a, Q>> {
+    ) -> Option<Observation<'a, Q>> {
         Some(match *self {
-            Fact::Requested(node, asked) => Fact::Requested(node, request(asked)?),
-            Fact::Indicated(node, said) => Fact::Indicated(node, indication(said)?),
-            Fact::Away(node) => Fact::Away(node),
-            Fact::Crashed(node) => Fact::Crashed(node),
-            Fact::Recovered(node) => Fact::Recovered(node),
-            Fact::Failed(node) => Fact::Failed(node),
-            Fact::Excused(node) => Fact::Excused(node),
-            Fact::Omitted(node) => Fact::Omitted(node),
-            Fact::Disrupted(until) => Fact::Disrupted(until),
-            Fact::Healed => Fact::Healed,
+            Observation::Requested(node, value) => Observation::Requested(node, request(value)?),
+            Observation::Indicated(node, said) => Observation::Indicated(node, indication(said)?),
+            Observation::Away(node) => Observation::Away(node),
+            Observation::Crashed(node) => Observation::Crashed(node),
+            Observation::Recovered(node) => Observation::Recovered(node),
+            Observation::Byzantine(node) => Observation::Byzantine(node),
+            Observation::Excluded(node) => Observation::Excluded(node),
+            Observation::Omitted(node) => Observation::Omitted(node),
+            Observation::Disrupted(until) => Observation::Disrupted(until),
+            Observation::Healed => Observation::Healed,
         })
     }
 }
 
-/// Asks a property of the port `Q` of the port `P`.
+/// An adapter that runs a checker for the port `Q` on the port `P`.
 ///
-/// Many ports differ only in what they guarantee: a property that is written for one of them, and looks at the others through
-/// this, is compiled once.
+/// Many ports differ only in their guarantees. With this adapter, a checker that is shared by such ports is compiled
+/// only once.
 #[derive(Clone, Hash)]
 pub struct Adapted<P: Port, Q: Port> {
     property: Box<dyn Property<Q>>,
@@ -38,7 +38,8 @@ pub struct Adapted<P: Port, Q: Port> {
 }
 
 impl<P: Port, Q: Port> Adapted<P, Q> {
-    /// What the requests and the indications of `P` are to the `property`; it is not shown those that are nothing to it.
+    /// Wraps `property` with projections from the requests and indications of `P` to those of `Q`. The checker does not
+    /// observe values that project to `None`.
     #[must_use]
     pub fn new(
         property: Box<dyn Property<Q>>,
@@ -54,14 +55,18 @@ impl<P: Port, Q: Port> Adapted<P, Q> {
 }
 
 impl<P: Port, Q: Port> Property<P> for Adapted<P, Q> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, P>) -> Result<(), Violation> {
-        match fact.through(self.request, self.indication) {
-            Some(fact) => self.property.see(moment, &fact),
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, P>,
+    ) -> Result<(), Violation> {
+        match observation.project(self.request, self.indication) {
+            Some(observation) => self.property.observe(moment, &observation),
             None => Ok(()),
         }
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
         self.property.finish(end)
     }
 }

@@ -1,6 +1,6 @@
 //! The periods during which liveness deadlines are suspended.
 
-use crate::kernel::time::{SimTime, Span};
+use crate::kernel::time::{SimDuration, SimTime};
 
 /// The periods in which a temporary fault was in effect, each from its first effect to its end.
 ///
@@ -10,12 +10,12 @@ use crate::kernel::time::{SimTime, Span};
 ///
 /// ```
 /// use sim_core::kernel::property::Disruptions;
-/// use sim_core::kernel::time::{SimTime, Span};
+/// use sim_core::kernel::time::{SimTime, SimDuration};
 ///
-/// let at = |seconds| SimTime::ZERO.after(Span::from_secs(seconds));
+/// let at = |seconds| SimTime::ZERO.after(SimDuration::from_secs(seconds));
 /// let partition = Disruptions::between(at(5), at(8));
-/// assert_eq!(partition.deadline(at(4), Span::from_secs(2)), at(10));
-/// assert_eq!(partition.deadline(at(1), Span::from_secs(2)), at(3));
+/// assert_eq!(partition.deadline(at(4), SimDuration::from_secs(2)), at(10));
+/// assert_eq!(partition.deadline(at(1), SimDuration::from_secs(2)), at(3));
 /// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Disruptions {
@@ -56,7 +56,7 @@ impl Disruptions {
 
     /// Returns the deadline of an obligation that arose at `since` and may be pending for `within`.
     #[must_use]
-    pub fn deadline(&self, since: SimTime, within: Span) -> SimTime {
+    pub fn deadline(&self, since: SimTime, within: SimDuration) -> SimTime {
         let mut deadline = since.after(within);
         for (start, end) in self.ending_from(since) {
             if *start > deadline {
@@ -70,8 +70,8 @@ impl Disruptions {
     /// Returns the longest undisrupted time between `since` and `until`. This is the smallest `within`
     /// for which `until` meets the [deadline](Self::deadline).
     #[must_use]
-    pub fn longest_wait(&self, since: SimTime, until: SimTime) -> Span {
-        let (mut longest, mut from) = (Span::ZERO, since);
+    pub fn longest_wait(&self, since: SimTime, until: SimTime) -> SimDuration {
+        let (mut longest, mut from) = (SimDuration::ZERO, since);
         for (start, end) in self.ending_from(since) {
             if *start >= until {
                 break;
@@ -91,10 +91,10 @@ impl Disruptions {
             .map_or(SimTime::ZERO, |period| period.1)
     }
 
-    /// Returns the same timeline with the last period ending earlier by `span`.
-    pub(crate) fn shortened_by(mut self, span: Span) -> Self {
+    /// Returns the same timeline with the last period ending `duration` earlier.
+    pub(crate) fn shortened_by(mut self, duration: SimDuration) -> Self {
         if let Some((start, end)) = self.periods.last_mut() {
-            *end = SimTime::from_nanos(end.as_nanos().saturating_sub(span.as_nanos()));
+            *end = SimTime::from_nanos(end.as_nanos().saturating_sub(duration.as_nanos()));
             *start = (*start).min(*end);
         }
         self
@@ -130,7 +130,7 @@ mod tests {
                     now += 1;
                     waited = if is_disrupted(now) { 0 } else { waited + 1 };
                 }
-                let within = Span::from_nanos(within);
+                let within = SimDuration::from_nanos(within);
                 assert_eq!(
                     disruptions.deadline(at(since), within),
                     at(now),

@@ -1,6 +1,6 @@
 //! Reports when a property holds only because omission-faulty nodes are exempt from it.
 
-use super::{End, Fact, Finding, Moment, Property, Violation};
+use super::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use crate::kernel::id::NodeId;
 use crate::kernel::port::Port;
 
@@ -40,26 +40,33 @@ impl<P: Port> Clone for ReportExemptions<P> {
 }
 
 impl<P: Port> Property<P> for ReportExemptions<P> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, P>) -> Result<(), Violation> {
-        if let Fact::Omitted(node) = *fact {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, P>,
+    ) -> Result<(), Violation> {
+        if let Observation::Omitted(node) = *observation {
             if self.omitting.is_empty() {
                 self.strict = Some(self.property.fork());
             }
             self.omitting.push(node);
         } else {
             self.strict
-                .take_if(|strict| strict.see(moment, fact).is_err());
+                .take_if(|strict| strict.observe(moment, observation).is_err());
         }
-        self.property.see(moment, fact)
+        self.property.observe(moment, observation)
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
-        let mut finding = self.property.finish(end);
-        if let Finding::Held(summary) = &mut finding
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let mut result = self.property.finish(end);
+        if let CheckResult::Held(summary) = &mut result
             && !self.omitting.is_empty()
         {
             let strict = self.strict.as_mut().map(|strict| strict.finish(end));
-            if !matches!(strict, Some(Finding::Held(_) | Finding::NotExercised)) {
+            if !matches!(
+                strict,
+                Some(CheckResult::Held(_) | CheckResult::NotExercised)
+            ) {
                 self.omitting.sort();
                 let nodes: Vec<_> = self
                     .omitting
@@ -73,6 +80,6 @@ impl<P: Port> Property<P> for ReportExemptions<P> {
                 ));
             }
         }
-        finding
+        result
     }
 }

@@ -1,48 +1,50 @@
-//! Which processes crash, recover and fail in a run: its failure pattern (Chandra and Toueg 1996); and who is a member when.
+//! The failure pattern of a run (Chandra and Toueg 1996): crashes, recoveries, Byzantine faults and membership changes.
 
 use std::collections::BTreeMap;
 
-use super::{Fact, Moment};
+use super::{Moment, Observation};
 use crate::kernel::id::NodeId;
 use crate::kernel::port::Port;
 
-/// The faults of processes so far: who is correct, and who is to be believed.
+/// A record of the node faults observed so far. Checkers use it to decide which nodes are correct and which can be
+/// trusted.
 ///
-/// A process is *correct* if it is up and has never omitted a message or deviated from its algorithm: one that crashed and recovered is correct
-/// again. At the end of a run the correct ones are those that did not crash for good (Cachin, Guerraoui and Rodrigues,
-/// 2.2). Where that is too generous, [`is_faultless`](FailurePattern::is_faultless) asks for more.
+/// A node is *correct* if it is up and has never omitted a message or deviated from its algorithm. A node that crashed
+/// and recovered is correct again, so at the end of a run only permanent crashes count (Cachin, Guerraoui and
+/// Rodrigues, §2.2). For the stricter crash-stop definition, use [`is_fault_free`](FailurePattern::is_fault_free).
 ///
-/// Who has left, or has not joined yet, is not correct either, but has not crashed: nobody has to find out. Who joins owes nothing from
-/// before, and is owed nothing: see [`is_bound_since`](FailurePattern::is_bound_since).
+/// A node that has left or has not joined yet is not correct. It has not crashed either, so failure detectors need not
+/// suspect it. Obligations that arose before a node joined do not apply to it. See
+/// [`is_correct_member_since`](FailurePattern::is_correct_member_since).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct FailurePattern {
-    /// Only processes that something has happened to.
+    /// The history of each node that has had a fault, a membership change or an exclusion.
     faults: BTreeMap<NodeId, FailureHistory>,
 }
 
-/// What has happened to one process.
+/// The faults and membership changes of one node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 struct FailureHistory {
-    /// It is down, and since when.
+    /// The moment the node went down, if it is currently down.
     down: Option<Moment>,
-    /// It is no member.
+    /// Whether the node is currently not a member.
     away: bool,
-    /// It has crashed some time.
+    /// Whether the node has ever crashed.
     crashed: bool,
-    /// Its last recovery, or when it last joined.
+    /// The most recent recovery or join.
     recovered: Option<Moment>,
-    /// When it last joined.
+    /// The most recent join.
     joined: Option<Moment>,
-    /// It deviates, and since when.
-    failed: Option<Moment>,
-    /// Its first omission.
+    /// The first deviation from the algorithm.
+    deviated: Option<Moment>,
+    /// The first omitted message.
     omitted: Option<Moment>,
-    /// Nobody asks it for anything.
-    excused: Option<Moment>,
+    /// The moment the node was excluded from the property.
+    excluded: Option<Moment>,
 }
 
 impl FailurePattern {
-    /// Nothing has happened.
+    /// Creates a failure pattern without faults.
     #[must_use]
     pub const fn new() -> Self {
         FailurePattern {
@@ -50,22 +52,25 @@ impl FailurePattern {
         }
     }
 
-    /// Takes note of a fact; true if it changes who is correct.
-    pub fn see<P: Port>(&mut self, moment: Moment, fact: &Fact<'_, P>) -> bool {
-        match *fact {
-            Fact::Requested(..) | Fact::Indicated(..) | Fact::Disrupted(_) | Fact::Healed => {
+    /// Records an observation. Returns whether it can change the set of correct nodes.
+    pub fn observe<P: Port>(&mut self, moment: Moment, observation: &Observation<'_, P>) -> bool {
+        match *observation {
+            Observation::Requested(..)
+            | Observation::Indicated(..)
+            | Observation::Disrupted(_)
+            | Observation::Healed => {
                 return false;
             }
-            Fact::Away(node) => {
+            Observation::Away(node) => {
                 self.faults.entry(node).or_default().away = true;
-                return false; // It will, with the next fact.
+                return false; // The `Crashed` observation that follows changes the set.
             }
-            Fact::Crashed(node) => {
+            Observation::Crashed(node) => {
                 let faults = self.faults.entry(node).or_default();
                 faults.down = Some(moment);
                 faults.crashed |= !faults.away;
             }
-            Fact::Recovered(node) => {
+            Observation::Recovered(node) => {
                 let faults = self.faults.entry(node).or_default();
                 (faults.down, faults.recovered) = (None, Some(moment));
                 match std::mem::take(&mut faults.away) {
@@ -73,133 +78,144 @@ impl FailurePattern {
                     false => faults.crashed = true,
                 }
             }
-            Fact::Failed(node) => {
+            Observation::Byzantine(node) => {
                 let faults = self.faults.entry(node).or_default();
-                faults.failed.get_or_insert(moment);
+                faults.deviated.get_or_insert(moment);
             }
-            Fact::Omitted(node) => {
+            Observation::Omitted(node) => {
                 let faults = self.faults.entry(node).or_default();
                 faults.omitted.get_or_insert(moment);
             }
-            Fact::Excused(node) => {
-                self.faults.entry(node).or_default().excused = Some(moment);
+            Observation::Excluded(node) => {
+                self.faults.entry(node).or_default().excluded = Some(moment);
             }
         }
         true
     }
 
-    fn of(&self, node: NodeId) -> FailureHistory {
+    fn history(&self, node: NodeId) -> FailureHistory {
         self.faults.get(&node).copied().unwrap_or_default()
     }
 
-    /// Is it up, and has it never deviated?
+    /// Returns whether the node is up, is not excluded, and has never omitted a message or deviated from its algorithm.
     #[must_use]
     pub fn is_correct(&self, node: NodeId) -> bool {
-        self.gone(node).is_none()
+        self.faulty_since(node).is_none()
     }
 
-    /// The correct ones among so many processes.
+    /// Returns the correct nodes in a cluster of `nodes` nodes.
     pub fn correct(&self, nodes: u32) -> impl Iterator<Item = NodeId> + '_ {
         (0..nodes).map(NodeId).filter(|node| self.is_correct(*node))
     }
 
-    /// Since when it has not been correct, if it is not.
+    /// Returns the moment since which the node has not been correct, or `None` if it is correct.
     #[must_use]
-    pub fn gone(&self, node: NodeId) -> Option<Moment> {
+    pub fn faulty_since(&self, node: NodeId) -> Option<Moment> {
         let FailureHistory {
             down,
-            failed,
+            deviated,
             omitted,
-            excused,
+            excluded,
             ..
-        } = self.of(node);
-        [down, failed, omitted, excused].into_iter().flatten().min()
+        } = self.history(node);
+        [down, deviated, omitted, excluded]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
-    /// Has it deviated from its algorithm? Nothing that it says means anything, and nothing is owed to it.
+    /// Returns whether the node is Byzantine or excluded. A checker should ignore the indications of such a node and
+    /// guarantee nothing to it.
     #[must_use]
-    pub fn has_failed(&self, node: NodeId) -> bool {
-        let faults = self.of(node);
-        faults.failed.or(faults.excused).is_some()
+    pub fn is_untrusted(&self, node: NodeId) -> bool {
+        let faults = self.history(node);
+        faults.deviated.or(faults.excluded).is_some()
     }
 
-    /// Is it up, and has it done nothing wrong? Also if nobody asks it for anything.
+    /// Returns whether the node is up and not Byzantine. Omissions and exclusion do not matter.
     #[must_use]
-    pub fn is_well(&self, node: NodeId) -> bool {
-        let FailureHistory { down, failed, .. } = self.of(node);
-        down.or(failed).is_none()
+    pub fn is_up_and_honest(&self, node: NodeId) -> bool {
+        let FailureHistory { down, deviated, .. } = self.history(node);
+        down.or(deviated).is_none()
     }
 
     /// Returns whether the node has omitted a message.
     #[must_use]
     pub fn has_omitted(&self, node: NodeId) -> bool {
-        self.of(node).omitted.is_some()
+        self.history(node).omitted.is_some()
     }
 
     /// Returns when the node last recovered or joined.
     #[must_use]
-    pub fn recovered(&self, node: NodeId) -> Option<Moment> {
-        self.of(node).recovered
+    pub fn last_recovery(&self, node: NodeId) -> Option<Moment> {
+        self.history(node).recovered
     }
 
-    /// Has it ever crashed?
+    /// Returns whether the node has ever crashed.
     #[must_use]
     pub fn has_crashed(&self, node: NodeId) -> bool {
-        self.of(node).crashed
+        self.history(node).crashed
     }
 
-    /// Is it no member: has it left, or not joined yet?
+    /// Returns whether the node has left the group or has not joined yet.
     #[must_use]
     pub fn is_away(&self, node: NodeId) -> bool {
-        self.of(node).away
+        self.history(node).away
     }
 
-    /// When it last joined; `None` if it has been a member from the start.
+    /// Returns when the node last joined, or `None` if it has never joined after the start of the run.
     #[must_use]
-    pub fn joined(&self, node: NodeId) -> Option<Moment> {
-        self.of(node).joined
+    pub fn last_join(&self, node: NodeId) -> Option<Moment> {
+        self.history(node).joined
     }
 
-    /// Was it a member at this moment, and has it been one ever since?
+    /// Returns whether the node has been a member continuously since `moment`.
     #[must_use]
     pub fn is_member_since(&self, node: NodeId, moment: Moment) -> bool {
-        let FailureHistory { away, joined, .. } = self.of(node);
+        let FailureHistory { away, joined, .. } = self.history(node);
         !away && joined.is_none_or(|joined| joined <= moment)
     }
 
-    /// Is it correct, and has it been a member since this moment? If not, it owes nothing that arose then, and is owed nothing.
+    /// Returns whether the node is correct and has been a member continuously since `moment`. Obligations that arose at
+    /// `moment` apply only to such nodes.
     #[must_use]
-    pub fn is_bound_since(&self, node: NodeId, moment: Moment) -> bool {
+    pub fn is_correct_member_since(&self, node: NodeId, moment: Moment) -> bool {
         self.is_correct(node) && self.is_member_since(node, moment)
     }
 
-    /// Those among so many processes that are bound by what arose at this moment.
-    pub fn bound_since(&self, nodes: u32, moment: Moment) -> impl Iterator<Item = NodeId> + '_ {
+    /// Returns the correct nodes, out of `nodes`, that have been members continuously since `moment`.
+    pub fn correct_members_since(
+        &self,
+        nodes: u32,
+        moment: Moment,
+    ) -> impl Iterator<Item = NodeId> + '_ {
         (0..nodes)
             .map(NodeId)
-            .filter(move |node| self.is_bound_since(*node, moment))
+            .filter(move |node| self.is_correct_member_since(*node, moment))
     }
 
-    /// Is this not its first life?
+    /// Returns whether the node has ever recovered or joined.
     #[must_use]
     pub fn has_recovered(&self, node: NodeId) -> bool {
-        self.of(node).recovered.is_some()
+        self.history(node).recovered.is_some()
     }
 
-    /// Has it neither crashed nor deviated so far? That is correct in a model in which nobody recovers.
+    /// Returns whether the node has had no fault, membership change or exclusion so far. This is the definition of
+    /// correct in the crash-stop model.
     #[must_use]
-    pub fn is_faultless(&self, node: NodeId) -> bool {
+    pub fn is_fault_free(&self, node: NodeId) -> bool {
         !self.faults.contains_key(&node)
     }
 
-    /// Its recovery, if that is in this very instant: then what it says is what its log told it, and no news.
+    /// Returns the node's recovery if it occurred at the same virtual time as `now`. Indications at that instant are
+    /// replayed from the node's log and are not new.
     #[must_use]
-    pub fn recovery(&self, node: NodeId, now: Moment) -> Option<Moment> {
-        let recovered = self.of(node).recovered;
+    pub fn recovery_at(&self, node: NodeId, now: Moment) -> Option<Moment> {
+        let recovered = self.history(node).recovered;
         recovered.filter(|recovered| recovered.at == now.at)
     }
 
-    /// Who has crashed and is down, and since when.
+    /// Returns the nodes that are down because of a crash, each with the moment it crashed.
     pub fn down(&self) -> impl Iterator<Item = (NodeId, Moment)> + '_ {
         let crashed = self.faults.iter().filter(|(_, faults)| !faults.away);
         crashed.filter_map(|(node, faults)| Some((*node, faults.down?)))
@@ -213,59 +229,87 @@ mod tests {
     use crate::kernel::time::SimTime;
 
     #[test]
-    fn who_recovers_is_correct_again_and_who_fails_never() {
+    fn recovery_restores_correctness_unless_byzantine() {
         let mut failures = FailurePattern::new();
         let moment = |event| Moment {
             at: SimTime::ZERO,
             event,
         };
-        let [fine, back, liar, down] = [0, 1, 2, 3].map(NodeId);
-        for (event, fact) in [
-            (1, Fact::<Silent>::Crashed(back)),
-            (2, Fact::Failed(liar)),
-            (3, Fact::Crashed(liar)),
-            (4, Fact::Recovered(liar)),
-            (5, Fact::Recovered(back)),
-            (6, Fact::Crashed(down)),
+        let [healthy, restarted, byzantine, down] = [0, 1, 2, 3].map(NodeId);
+        for (event, observation) in [
+            (1, Observation::<Silent>::Crashed(restarted)),
+            (2, Observation::Byzantine(byzantine)),
+            (3, Observation::Crashed(byzantine)),
+            (4, Observation::Recovered(byzantine)),
+            (5, Observation::Recovered(restarted)),
+            (6, Observation::Crashed(down)),
         ] {
-            assert!(failures.see(moment(event), &fact));
+            assert!(failures.observe(moment(event), &observation));
         }
-        assert!(!failures.see(moment(7), &Fact::<Silent>::Healed));
-        assert_eq!(failures.correct(4).collect::<Vec<_>>(), [fine, back]);
+        assert!(!failures.observe(moment(7), &Observation::<Silent>::Healed));
+        assert_eq!(
+            failures.correct(4).collect::<Vec<_>>(),
+            [healthy, restarted]
+        );
         assert_eq!(failures.down().collect::<Vec<_>>(), [(down, moment(6))]);
-        assert_eq!(failures.gone(liar), Some(moment(2)));
-        assert_eq!(failures.recovery(back, moment(9)), Some(moment(5)));
-        assert!(failures.has_crashed(back) && !failures.is_faultless(back));
-        assert!(failures.is_faultless(fine) && failures.has_failed(liar));
+        assert_eq!(failures.faulty_since(byzantine), Some(moment(2)));
+        assert_eq!(failures.recovery_at(restarted, moment(9)), Some(moment(5)));
+        assert!(failures.has_crashed(restarted) && !failures.is_fault_free(restarted));
+        assert!(failures.is_fault_free(healthy) && failures.is_untrusted(byzantine));
     }
 
     #[test]
-    fn who_is_away_has_not_crashed() {
+    fn leaving_is_not_a_crash() {
         let mut failures = FailurePattern::new();
         let moment = |event| Moment {
             at: SimTime::ZERO,
             event,
         };
-        let mut see = |event, fact: Fact<'_, Silent>| failures.see(moment(event), &fact);
-        let [new, gone, back] = [0, 1, 2].map(NodeId);
-        for (event, node) in [(1, new), (3, gone), (5, back)] {
-            assert!(!see(event, Fact::Away(node)) && see(event + 1, Fact::Crashed(node)));
+        let mut observe = |event, observation: Observation<'_, Silent>| {
+            failures.observe(moment(event), &observation)
+        };
+        let [new, departed, restarted] = [0, 1, 2].map(NodeId);
+        for (event, node) in [(1, new), (3, departed), (5, restarted)] {
+            assert!(
+                !observe(event, Observation::Away(node))
+                    && observe(event + 1, Observation::Crashed(node))
+            );
         }
-        assert!(see(7, Fact::Recovered(new)) && see(8, Fact::Recovered(back)));
-        assert!(see(9, Fact::Crashed(back)), "now it has");
-        assert!(failures.is_correct(new) && !failures.is_correct(gone));
-        assert!(failures.is_away(gone) && !failures.is_away(back));
-        assert_eq!(failures.down().collect::<Vec<_>>(), [(back, moment(9))]);
+        assert!(
+            observe(7, Observation::Recovered(new))
+                && observe(8, Observation::Recovered(restarted))
+        );
+        assert!(
+            observe(9, Observation::Crashed(restarted)),
+            "a node that has joined can crash"
+        );
+        assert!(failures.is_correct(new) && !failures.is_correct(departed));
+        assert!(failures.is_away(departed) && !failures.is_away(restarted));
         assert_eq!(
-            [new, gone, back].map(|node| failures.has_crashed(node)),
+            failures.down().collect::<Vec<_>>(),
+            [(restarted, moment(9))]
+        );
+        assert_eq!(
+            [new, departed, restarted].map(|node| failures.has_crashed(node)),
             [false, false, true]
         );
         assert!(!failures.is_member_since(new, moment(6)));
         assert!(failures.is_member_since(new, moment(7)));
-        assert!(!failures.is_member_since(gone, moment(9)));
-        assert!(failures.is_member_since(NodeId(9), moment(0)), "a founder");
-        let bound = |event| failures.bound_since(4, moment(event)).collect::<Vec<_>>();
-        assert_eq!(bound(6), [NodeId(3)], "who is down or came later is not");
-        assert_eq!(bound(7), [new, NodeId(3)]);
+        assert!(!failures.is_member_since(departed, moment(9)));
+        assert!(
+            failures.is_member_since(NodeId(9), moment(0)),
+            "an initial member"
+        );
+        let members = |event| {
+            failures
+                .correct_members_since(4, moment(event))
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(
+            members(6),
+            [NodeId(3)],
+            "nodes that are down or joined later are not included"
+        );
+        assert_eq!(members(7), [new, NodeId(3)]);
     }
 }

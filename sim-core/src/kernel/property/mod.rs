@@ -1,28 +1,29 @@
-//! Properties: what an abstraction promises, judged from outside while the run goes on.
+//! Online checkers for the safety and liveness properties of an abstraction.
 //!
-//! A property sees the edges of a port (what was requested, what was indicated) and the fault facts, never the state
-//! of a protocol. So one checker judges every implementation of a port, simulated or on real sockets. It keeps bounded
-//! memory: per message a bit a process, not the history.
+//! A checker observes the requests and indications at a port, and the faults that occur. It never reads protocol state,
+//! so one checker works for every implementation of the port, in simulation and on real sockets. Checkers keep their
+//! memory bounded: they store, for example, one bit per message and node rather than the full history.
 //!
-//! # A property of one's own
+//! # Writing a custom checker
 //!
-//! It is a value that implements [`Property`] for a port. Most need the same few things:
+//! A checker is a type that implements [`Property`] for a port. These helpers cover the common needs:
 //!
-//! * [`FailurePattern`] knows who is correct, and who lies.
-//! * [`Obligations`] knows who owes what since when, and says in the end what was not done in time. Where that can be told only
-//!   in the end, because it depends on who is correct then, [`End::fate`] judges an obligation and [`Settlement`] sums them up.
-//! * [`Finding::held`] says how often a safety property was kept, and [`Violation::new`] how it was broken.
-//! * [`Adapted`] asks a property of one port of another one.
+//! * [`FailurePattern`] tracks which nodes are correct and which are Byzantine.
+//! * [`Obligations`] tracks pending liveness obligations and reports missed deadlines. If the obligations depend on
+//!   which nodes are correct at the end of the run, use [`RunEnd::obligation_status`] and [`ObligationSummary`]
+//!   instead.
+//! * [`CheckResult::held`] reports that a safety property held, and [`Violation::new`] reports a violation.
+//! * [`Adapted`] runs a checker on a port other than the one it was written for.
 //!
-//! This one is about a port through which one asks with a number, and is answered with the same number:
+//! The following checker verifies that every request for a number gets a response with the same number:
 //!
 //! ```
 //! use sim_core::kernel::id::NodeId;
 //! use sim_core::kernel::port::Port;
 //! use sim_core::kernel::property::{
-//!     Disruptions, End, Fact, FailurePattern, Finding, Moment, Obligations, Property, Violation,
+//!     Disruptions, RunEnd, Observation, FailurePattern, CheckResult, Moment, Obligations, Property, Violation,
 //! };
-//! use sim_core::kernel::time::{SimTime, Span};
+//! use sim_core::kernel::time::{SimTime, SimDuration};
 //!
 //! #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 //! struct Echo;
@@ -32,392 +33,417 @@
 //!     type Indication = u64;
 //! }
 //!
-//! /// Whatever a correct process asks is answered, and nothing else.
+//! /// Every request at a correct node gets a response, and there are no unsolicited responses.
 //! #[derive(Clone, Default, Hash)]
-//! struct Answered {
+//! struct EchoChecker {
 //!     failures: FailurePattern,
-//!     questions: Obligations<(NodeId, u64)>,
-//!     answers: u64,
+//!     requests: Obligations<(NodeId, u64)>,
+//!     responses: u64,
 //! }
 //!
-//! impl Property<Echo> for Answered {
-//!     fn see(&mut self, moment: Moment, fact: &Fact<'_, Echo>) -> Result<(), Violation> {
-//!         self.failures.see(moment, fact);
-//!         match *fact {
-//!             Fact::Requested(node, _) | Fact::Indicated(node, _)
-//!                 if self.failures.has_failed(node) => {}
-//!             Fact::Requested(node, n) => self.questions.owe((node, *n), moment, node, ()),
-//!             Fact::Indicated(node, n) => {
-//!                 if !self.questions.discharge(&(node, *n), moment) {
-//!                     let what = format!("node {} was answered {n}, and had not asked", node.0);
-//!                     return Err(Violation::new(moment, &[node], what));
+//! impl Property<Echo> for EchoChecker {
+//!     fn observe(&mut self, moment: Moment, observation: &Observation<'_, Echo>) -> Result<(), Violation> {
+//!         self.failures.observe(moment, observation);
+//!         match *observation {
+//!             Observation::Requested(node, _) | Observation::Indicated(node, _)
+//!                 if self.failures.is_untrusted(node) => {}
+//!             Observation::Requested(node, n) => self.requests.add((node, *n), moment, node, ()),
+//!             Observation::Indicated(node, n) => {
+//!                 if !self.requests.discharge(&(node, *n), moment) {
+//!                     let message = format!("node {} got an unsolicited response {n}", node.0);
+//!                     return Err(Violation::new(moment, &[node], message));
 //!                 }
-//!                 self.answers += 1;
+//!                 self.responses += 1;
 //!             }
-//!             Fact::Crashed(node) | Fact::Failed(node) | Fact::Excused(node) => self.questions.forgive(node),
-//!             Fact::Omitted(node) => self.questions.exempt(node),
-//!             Fact::Disrupted(until) => self.questions.suspend(moment, until),
-//!             Fact::Away(_) | Fact::Recovered(_) | Fact::Healed => (),
+//!             Observation::Crashed(node) | Observation::Byzantine(node) | Observation::Excluded(node) => self.requests.cancel_for_node(node),
+//!             Observation::Omitted(node) => self.requests.exempt(node),
+//!             Observation::Disrupted(until) => self.requests.suspend(moment, until),
+//!             Observation::Away(_) | Observation::Recovered(_) | Observation::Healed => (),
 //!         }
 //!         Ok(())
 //!     }
 //!
-//!     fn finish(&mut self, end: &End) -> Finding {
-//!         let held = Finding::held(self.answers, "answer");
-//!         self.questions.settle(end, "question", held, |(node, n), _, fate| {
-//!             let fate = fate.told("was answered", "was not answered");
-//!             format!("node {} asked {n}, which {fate}", node.0)
+//!     fn finish(&mut self, end: &RunEnd) -> CheckResult {
+//!         let held = CheckResult::held(self.responses, "response");
+//!         self.requests.finish(end, "request", held, |(node, n), _, status| {
+//!             let outcome = status.describe("got a response", "got no response");
+//!             format!("request {n} at node {} {outcome}", node.0)
 //!         })
 //!     }
 //! }
 //!
-//! // A simulation shows it such facts, if it is told to watch it.
-//! let (mut answered, ms) = (Answered::default(), |ms| SimTime::ZERO.after(Span::from_millis(ms)));
-//! for (event, question) in [(1, 7), (2, 8), (3, 9)] {
-//!     answered.see(Moment { at: ms(event), event }, &Fact::Requested(NodeId(0), &question))?;
+//! // In a simulation, the engine supplies these observations.
+//! let (mut checker, ms) = (EchoChecker::default(), |ms| SimTime::ZERO.after(SimDuration::from_millis(ms)));
+//! for (event, n) in [(1, 7), (2, 8), (3, 9)] {
+//!     checker.observe(Moment { at: ms(event), event }, &Observation::Requested(NodeId(0), &n))?;
 //! }
-//! answered.see(Moment { at: ms(5), event: 4 }, &Fact::Indicated(NodeId(0), &7))?;
-//! let mut end = End {
+//! checker.observe(Moment { at: ms(5), event: 4 }, &Observation::Indicated(NodeId(0), &7))?;
+//! let mut end = RunEnd {
 //!     at: ms(20),
 //!     complete: true,
-//!     quiet_since: None,
-//!     within: Span::from_millis(100),
+//!     idle_since: None,
+//!     within: SimDuration::from_millis(100),
 //!     disruptions: Disruptions::new(),
 //! };
-//! let what = "node 0 asked 8, which was not answered before the run ended";
-//! assert_eq!(answered.finish(&end), Finding::Pending(what.into()));
-//! end.quiet_since = Some(ms(5)); // Nothing will come any more.
-//! let Finding::Violated(violation) = answered.finish(&end) else { panic!() };
-//! assert_eq!(violation.what, "node 0 asked 8, which was not answered; and so for 1 more question");
+//! let message = "request 8 at node 0 got no response before the run ended";
+//! assert_eq!(checker.finish(&end), CheckResult::Pending(message.into()));
+//! end.idle_since = Some(ms(5)); // The system is idle, so no response can arrive.
+//! let CheckResult::Violated(violation) = checker.finish(&end) else { panic!() };
+//! assert_eq!(violation.message, "request 8 at node 0 got no response (and 1 more request)");
 //! # Ok::<(), Violation>(())
 //! ```
 
 mod adapted;
-mod among;
 mod disruptions;
+mod exclude_nodes;
 mod exemptions;
 mod failures;
-mod most;
+mod most_nodes;
 mod obligations;
 
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 
-use super::distribution::Distribution;
+use super::histogram::Histogram;
 use super::id::NodeId;
 use super::port::{Ind, Port, Req};
-use super::summary::counted;
-use super::time::{SimTime, Span};
+use super::summary::pluralize;
+use super::time::{SimDuration, SimTime};
 
 pub use super::time::Moment;
 pub use adapted::Adapted;
-pub use among::Among;
 pub use disruptions::Disruptions;
+pub use exclude_nodes::ExcludeNodes;
 pub use exemptions::ReportExemptions;
 pub use failures::FailurePattern;
-pub use most::Most;
-pub use obligations::{Fate, Obligation, Obligations, Settlement};
+pub use most_nodes::MostNodes;
+pub use obligations::{Obligation, ObligationStatus, ObligationSummary, Obligations};
 
-/// What a property is shown.
+/// An event that a checker observes.
 #[derive(Debug)]
-pub enum Fact<'a, P: Port> {
-    /// `node` was asked for something through the port.
+pub enum Observation<'a, P: Port> {
+    /// The node received a request through the port.
     Requested(NodeId, &'a Req<P>),
-    /// `node` said something through the port.
+    /// The node emitted an indication through the port.
     Indicated(NodeId, &'a Ind<P>),
-    /// `node` is no member of the group: it has left, or has not joined yet. The next fact is that it is down, which is no crash
-    /// then.
+    /// The node left the group or has not joined yet. A `Crashed` observation always follows, and does not count as a
+    /// crash.
     Away(NodeId),
-    /// `node` is down: it crashed, or it is [away](Fact::Away). Unless it comes back it is not correct.
+    /// The node is down because it crashed or is [away](Observation::Away). It is not correct unless it recovers.
     Crashed(NodeId),
-    /// `node` is back, or has joined: what it says in this very instant is what its log told it.
+    /// The node recovered or joined. Its indications at this same instant are replayed from its log.
     Recovered(NodeId),
-    /// `node` deviated from its algorithm for the first time: it is Byzantine, and its indications cannot be trusted.
-    Failed(NodeId),
-    /// `node` omitted to send or receive a message for the first time (Cachin, Guerraoui and Rodrigues, 2.2.3). It is no
-    /// longer correct, but it still follows its algorithm, so properties about all processes still apply to it.
+    /// The node deviated from its algorithm for the first time. Its indications can no longer be trusted.
+    Byzantine(NodeId),
+    /// The node omitted to send or receive a message for the first time (Cachin, Guerraoui and Rodrigues, §2.2.3). It
+    /// is no longer correct, but it still follows its algorithm, so properties about all processes still apply to it.
     Omitted(NodeId),
-    /// The sentence is not about this process: nothing is asked of it, and what it says means nothing. It has done nothing wrong.
-    Excused(NodeId),
-    /// A temporary fault fired, and lasts until this time. Deadlines that have not expired restart then; see [`Disruptions`].
+    /// The assertion does not cover this node. The node is not faulty, but the checker requires nothing of it and
+    /// ignores its indications.
+    Excluded(NodeId),
+    /// A temporary fault fired and lasts until the given time. Deadlines that have not expired restart at that time.
+    /// See [`Disruptions`].
     Disrupted(SimTime),
-    /// A temporary fault that had fired is over, or the global stabilization time has come.
+    /// A temporary fault that had fired ended, or the global stabilization time was reached.
     Healed,
 }
 
-/// Safety or liveness (Alpern and Schneider 1985).
+/// The class of a property: safety or liveness (Alpern and Schneider 1985).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Kind {
-    /// Nothing bad ever happens: asked for with `always`.
+pub enum PropertyKind {
+    /// Nothing bad ever happens. Asserted with `always`.
     Safety,
-    /// Something good happens in the end: asked for with `eventually … within T`.
+    /// Something good eventually happens. Asserted with `eventually … within T`.
     Liveness,
 }
 
-/// Name and meaning of a property, for people.
+/// The name, kind and description of a property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct About {
-    /// As scenarios write it: `no_duplication`.
+pub struct PropertyInfo {
+    /// The name used in scenarios, such as `no_duplication`.
     pub name: &'static str,
-    /// Its number in the literature: `RB2`; empty if it has none.
+    /// The property's label in the literature, such as `RB2`. Empty if it has none.
     pub number: &'static str,
-    /// How it is asked for.
-    pub kind: Kind,
-    /// The property in one sentence.
-    pub meaning: &'static str,
+    /// Whether this is a safety or a liveness property.
+    pub kind: PropertyKind,
+    /// A one-sentence statement of the property.
+    pub description: &'static str,
 }
 
-impl About {
-    /// A property without a number in the literature.
+impl PropertyInfo {
+    /// Describes a property that has no label in the literature.
     #[must_use]
-    pub const fn new(name: &'static str, kind: Kind, meaning: &'static str) -> About {
+    pub const fn new(
+        name: &'static str,
+        kind: PropertyKind,
+        description: &'static str,
+    ) -> PropertyInfo {
         let number = "";
-        About {
+        PropertyInfo {
             name,
             number,
             kind,
-            meaning,
+            description,
         }
     }
 
-    /// The same property by the number that it has in another abstraction.
+    /// Returns a copy with a different literature label, for use in another abstraction.
     #[must_use]
-    pub const fn numbered(self, number: &'static str) -> About {
-        About { number, ..self }
+    pub const fn numbered(self, number: &'static str) -> PropertyInfo {
+        PropertyInfo { number, ..self }
     }
 
-    /// What can be asked of an abstraction: the properties that it has `promised`, then those of `all` that it has not.
-    pub fn askable(
-        promised: &'static [About],
-        all: &'static [About],
-    ) -> impl Iterator<Item = About> {
-        let is_promised = |name| promised.iter().any(|about| about.name == name);
-        let others = all.iter().filter(move |about| !is_promised(about.name));
-        promised.iter().chain(others).copied()
+    /// Returns the properties that a scenario can assert: first those in `guaranteed`, then the remaining ones in
+    /// `all`.
+    pub fn assertable(
+        guaranteed: &'static [PropertyInfo],
+        all: &'static [PropertyInfo],
+    ) -> impl Iterator<Item = PropertyInfo> {
+        let is_guaranteed = |name| guaranteed.iter().any(|info| info.name == name);
+        let others = all.iter().filter(move |info| !is_guaranteed(info.name));
+        guaranteed.iter().chain(others).copied()
     }
 }
 
-/// A broken promise.
+/// A violation of a property.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Violation {
-    /// The event that broke it, or from which there was an obligation that was not discharged.
+    /// The event that violated the property, or that created the obligation that was not met.
     pub since: Moment,
-    /// An earlier event without which that would be no violation: the first of two effects of one call.
-    pub before: Option<Moment>,
-    /// With which event began what this is about, where causes may lead to something else: a record comes with others.
-    pub begun: Option<Moment>,
-    /// What happened, in a few words: `node 1 delivered {"hello"}`.
-    pub what: String,
-    /// The processes that did something wrong, or that were left out.
+    /// An earlier event that conflicts with this one, such as the first of two executions of the same call.
+    pub conflicts_with: Option<Moment>,
+    /// The event that introduced the affected item, such as the publication of a record. Explanations need it when the
+    /// causal chain leads elsewhere, for example because records are batched.
+    pub origin: Option<Moment>,
+    /// A short description, such as `node 1 delivered {"hello"}`.
+    pub message: String,
+    /// The nodes that violated the property or were affected by the violation.
     pub nodes: Vec<NodeId>,
 }
 
 impl Violation {
-    /// `nodes` did something wrong at `since`, or did not do what they owed from then on: `what` happened?
+    /// Creates a violation by `nodes`. `since` is the violating event, or the event that created the unmet obligation.
     #[must_use]
-    pub fn new(since: Moment, nodes: &[NodeId], what: String) -> Self {
+    pub fn new(since: Moment, nodes: &[NodeId], message: String) -> Self {
         Violation {
             since,
-            before: None,
-            begun: None,
-            what,
+            conflicts_with: None,
+            origin: None,
+            message,
             nodes: nodes.to_vec(),
         }
     }
 }
 
-/// How a run ended, for properties that could not be decided before.
+/// The state at the end of a run, which checkers use to decide liveness properties.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct End {
-    /// The last moment of the run.
+pub struct RunEnd {
+    /// The virtual time at which the run ended.
     pub at: SimTime,
-    /// All that was to happen until then has happened. A budget of events or memory stops in the middle of an instant.
+    /// Whether all events scheduled up to `at` were processed. An event or memory limit can stop a run partway through
+    /// an instant.
     pub complete: bool,
-    /// If nothing was in flight, armed or planned any more: since when.
-    pub quiet_since: Option<SimTime>,
-    /// How long an obligation may stay open.
-    pub within: Span,
+    /// The time at which the system became idle, if it did: no messages in flight, no timers armed and nothing
+    /// scheduled.
+    pub idle_since: Option<SimTime>,
+    /// The maximum time for which an obligation may be pending.
+    pub within: SimDuration,
     /// The periods in which temporary faults were in effect. The last one may outlast the run.
     pub disruptions: Disruptions,
 }
 
-impl End {
-    /// Until when an obligation that arose at `since` had to be discharged.
+impl RunEnd {
+    /// Returns the deadline of an obligation that arose at `since`.
     #[must_use]
     pub fn deadline(&self, since: SimTime) -> SimTime {
         self.disruptions.deadline(since, self.within)
     }
 
-    /// True if nothing can happen any more at `deadline` or before.
+    /// Returns whether all events at or before `deadline` have been processed.
     #[must_use]
     pub fn has_passed(&self, deadline: SimTime) -> bool {
         self.at > deadline || (self.complete && self.at == deadline)
     }
 
-    /// True if an obligation that arose at `since` and is still open can be called broken: nothing can happen any more, or
-    /// its time has run out.
+    /// Returns whether a pending obligation that arose at `since` counts as violated, because the system is idle or the
+    /// deadline has passed.
     #[must_use]
     pub fn is_final(&self, since: SimTime) -> bool {
-        self.quiet_since.is_some() || self.has_passed(self.deadline(since))
+        self.idle_since.is_some() || self.has_passed(self.deadline(since))
     }
 }
 
-/// What a property says at the end of a run.
+/// The result of a checker at the end of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Finding {
-    /// The promise was kept. The text says what was seen: `4 of 4 correct nodes delivered {"hello"}`.
+pub enum CheckResult {
+    /// The property held. The string summarizes the evidence: `4 of 4 correct nodes delivered {"hello"}`.
     Held(String),
-    /// The promise was broken.
+    /// The property was violated.
     Violated(Violation),
-    /// An obligation is open and its time has not run out: the run ended too early to tell.
+    /// The result is inconclusive: the run ended before the deadline of a pending obligation.
     Pending(String),
-    /// There was nothing to judge.
+    /// The run contained no event that the property applies to.
     NotExercised,
-    /// It judges nothing: it has measured something at the edge of the port. Empty if there was nothing to measure.
-    Measured(Vec<Measure>),
+    /// The measurements of an observer that collects metrics instead of checking a property. Empty if there was nothing
+    /// to measure.
+    Measured(Vec<Measurement>),
 }
 
-impl Finding {
-    /// A promise that was kept over so many things of a `kind`: `1 delivery`, `2 deliveries`.
+impl CheckResult {
+    /// Returns `Held` with a count such as `2 deliveries`, or `NotExercised` if `count` is 0. `noun` is the singular
+    /// form.
     #[must_use]
-    pub fn held(count: u64, kind: &str) -> Finding {
+    pub fn held(count: u64, kind: &str) -> CheckResult {
         match count {
-            0 => Finding::NotExercised,
-            count => Finding::Held(counted(count, kind)),
+            0 => CheckResult::NotExercised,
+            count => CheckResult::Held(pluralize(count, kind)),
         }
     }
 }
 
-/// Name and meaning of what can be measured at a port, for people.
+/// The definition of a metric that is measured at a port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Metric {
-    /// As expectations name it: `residue`.
+    /// The name used in assertions, such as `residue`.
     pub name: &'static str,
-    /// What is found of it in a run.
-    pub unit: Unit,
-    /// What it says of a part of a run.
-    pub course: Course,
-    /// In a few words.
-    pub meaning: &'static str,
+    /// The type of value that the metric has in one run.
+    pub kind: MetricKind,
+    /// The meaning of the metric over a time window.
+    pub windowing: Windowing,
+    /// A short description.
+    pub description: &'static str,
 }
 
 impl Metric {
-    /// One number a run: a count or a ratio.
+    /// Defines a metric with one number per run: a count or a ratio.
     #[must_use]
-    pub const fn number(name: &'static str, meaning: &'static str) -> Metric {
-        Metric::new(name, Unit::Number, meaning)
+    pub const fn number(name: &'static str, description: &'static str) -> Metric {
+        Metric::new(name, MetricKind::Number, description)
     }
 
-    /// Many times a run.
+    /// Defines a metric with many duration samples per run, such as a latency.
     #[must_use]
-    pub const fn times(name: &'static str, meaning: &'static str) -> Metric {
-        Metric::new(name, Unit::Times, meaning)
+    pub const fn durations(name: &'static str, description: &'static str) -> Metric {
+        Metric::new(name, MetricKind::Durations, description)
     }
 
-    /// A quantity that rises and falls, which a protocol [tells](super::protocol::Effects::level).
+    /// Defines a gauge, which a protocol sets with [`Effects::gauge`](super::protocol::Effects::gauge).
     #[must_use]
-    pub const fn level(name: &'static str, meaning: &'static str) -> Metric {
-        Metric::new(name, Unit::Level, meaning)
+    pub const fn gauge(name: &'static str, description: &'static str) -> Metric {
+        Metric::new(name, MetricKind::Gauge, description)
     }
 
-    const fn new(name: &'static str, unit: Unit, meaning: &'static str) -> Metric {
-        let course = Course::Flow;
+    const fn new(name: &'static str, kind: MetricKind, description: &'static str) -> Metric {
+        let windowing = Windowing::Delta;
         Metric {
             name,
-            unit,
-            course,
-            meaning,
+            kind,
+            windowing,
+            description,
         }
     }
 
-    /// The same with another course.
+    /// Returns a copy with a different meaning over time windows.
     #[must_use]
-    pub const fn with_course(self, course: Course) -> Metric {
-        Metric { course, ..self }
+    pub const fn with_windowing(self, windowing: Windowing) -> Metric {
+        Metric { windowing, ..self }
     }
 }
 
-/// What a metric says of a part of a run: `success_ratio after 20s`.
+/// The way a metric is evaluated over a time window, as in `success_ratio after 20s`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Course {
-    /// What happened in it: a count of that, a share of it.
-    Flow,
-    /// How things stood at its end.
-    State,
-    /// Nothing: it is about a whole run.
-    Whole,
+pub enum Windowing {
+    /// The metric counts only the events within the window.
+    Delta,
+    /// The metric takes its value at the end of the window.
+    LastValue,
+    /// The metric is defined only for a whole run.
+    WholeRun,
 }
 
-/// What is found of a metric in one run.
+/// The type of value that a metric has in one run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unit {
-    /// One number: any [`Quantity`] but [`Quantity::Times`].
+pub enum MetricKind {
+    /// A single number: any [`MeasuredValue`] except [`MeasuredValue::Durations`].
     Number,
-    /// Many times, [`Quantity::Times`], so that expectations ask for a statistic: `p99(delivery_latency)`.
-    Times,
-    /// A number that rises and falls, of which expectations ask for `min`, `mean` or `max`.
-    Level,
+    /// A histogram of durations ([`MeasuredValue::Durations`]). Assertions select a statistic, as in
+    /// `p99(delivery_latency)`.
+    Durations,
+    /// A value that changes over time. Assertions select its `min`, `mean` or `max`.
+    Gauge,
 }
 
-/// A figure that was measured at the edge of a port.
+/// The measured value of one metric.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Measure {
-    /// As expectations name it: `residue`.
+pub struct Measurement {
+    /// The name of the metric, such as `residue`.
     pub name: &'static str,
-    /// What was found.
-    pub quantity: Quantity,
+    /// The measured value.
+    pub value: MeasuredValue,
 }
 
-/// What a figure is made of.
+/// The raw data of a measurement.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Quantity {
-    /// So many.
+pub enum MeasuredValue {
+    /// A count.
     Count(u64),
-    /// So many, each with who did it and to whom.
-    Pairs(BTreeMap<(NodeId, NodeId), u64>),
-    /// So many of so many.
+    /// A count for each ordered pair of nodes, such as the false suspicions of one node by another.
+    CountPerPair(BTreeMap<(NodeId, NodeId), u64>),
+    /// A ratio of two counts.
     Ratio {
-        /// So many …
-        part: u64,
-        /// … of so many, which are not none.
-        whole: u64,
+        /// The numerator.
+        numerator: u64,
+        /// The denominator, which is never zero.
+        denominator: u64,
     },
-    /// So many of all that was due to those who are correct. Who that is can change, and with it what was due long ago: so a
-    /// part of a run cannot be told from two such shares, and has counts of its own.
-    Due {
-        /// So many …
-        part: u64,
-        /// … of so many, which are not none.
-        whole: u64,
-        /// The same two, counted as it happened, of those who were correct then: they only grow.
-        so_far: (u64, u64),
+    /// A ratio over the nodes that are currently correct, such as the fraction of expected deliveries that occurred.
+    ///
+    /// A crash removes a node's earlier contributions, so the value for a time window cannot be derived from two such
+    /// ratios. Windows use the cumulative counts instead.
+    RatioOverCorrect {
+        /// The numerator.
+        numerator: u64,
+        /// The denominator, which is never zero.
+        denominator: u64,
+        /// The numerator and denominator accumulated over the nodes that were correct at the time of each event.
+        /// Neither ever decreases.
+        cumulative: (u64, u64),
     },
-    /// Many times, of which one asks for a statistic.
-    Times(Distribution),
+    /// A histogram of durations.
+    Durations(Histogram),
 }
 
-impl Measure {
-    /// So many a second, from the beginning to the end of the run; `None` of a run that took no time.
+impl Measurement {
+    /// Returns the average rate per second over the whole run, or `None` if the run took no time or the count is too
+    /// large.
     #[must_use]
-    pub fn per_second(name: &'static str, count: u64, end: &End) -> Option<Measure> {
-        let part = count.checked_mul(Span::from_secs(1).as_nanos())?;
-        let whole = end.at.as_nanos();
-        let quantity = Quantity::Ratio { part, whole };
-        (whole > 0).then_some(Measure { name, quantity })
+    pub fn per_second(name: &'static str, count: u64, end: &RunEnd) -> Option<Measurement> {
+        let numerator = count.checked_mul(SimDuration::from_secs(1).as_nanos())?;
+        let denominator = end.at.as_nanos();
+        let value = MeasuredValue::Ratio {
+            numerator,
+            denominator,
+        };
+        (denominator > 0).then_some(Measurement { name, value })
     }
 }
 
-/// One promise of the port `P`, judged while the run goes on. It must be `Clone`, so that a run can be forked, and `Hash`, so
-/// that its memory can be measured.
+/// An online checker for one property of the port `P`.
+///
+/// A checker must implement `Clone`, so that a run can be forked, and `Hash`, so that its memory use can be measured.
 pub trait Property<P: Port>: Fork<P> {
-    /// Takes one fact. A safety property says at once when it is broken.
+    /// Processes one observation.
     ///
     /// # Errors
-    /// The violation, the first time the promise is broken beyond repair.
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, P>) -> Result<(), Violation>;
+    /// Returns a [`Violation`] as soon as the property is irrecoverably violated.
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, P>,
+    ) -> Result<(), Violation>;
 
-    /// The finding at the end of the run. It is not asked after [`Property::see`] has found a violation.
-    fn finish(&mut self, end: &End) -> Finding;
+    /// Returns the result at the end of the run. Not called if [`Property::observe`] has returned a violation.
+    fn finish(&mut self, end: &RunEnd) -> CheckResult;
 }
 
 /// `Clone` and `Hash` for a boxed property. It is implemented for every property that derives both.
@@ -452,43 +478,51 @@ impl<P: Port> Clone for Box<dyn Property<P>> {
     }
 }
 
-/// `quiescent`: after the last request and the last fault the system falls silent. Belongs to every port.
+/// The checker for `quiescent`: the system becomes idle after the last request and the last fault. Available on every
+/// port.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Quiescence {
-    /// The last request or fault.
+    /// The most recent request or fault.
     last_disturbance: Option<Moment>,
 }
 
 impl Quiescence {
-    /// Name and meaning.
-    pub const ABOUT: About = About {
+    /// The name and description of the property.
+    pub const INFO: PropertyInfo = PropertyInfo {
         name: "quiescent",
         number: "",
-        kind: Kind::Liveness,
-        meaning: "In the end no message is in flight and no timer is armed.",
+        kind: PropertyKind::Liveness,
+        description: "Eventually no message is in flight and no timer is armed.",
     };
 }
 
 impl<P: Port> Property<P> for Quiescence {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, P>) -> Result<(), Violation> {
-        if !matches!(fact, Fact::Indicated(..)) {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, P>,
+    ) -> Result<(), Violation> {
+        if !matches!(observation, Observation::Indicated(..)) {
             self.last_disturbance = Some(moment);
         }
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let since = self.last_disturbance.unwrap_or(Moment {
             at: SimTime::ZERO,
             event: 0,
         });
-        let broken = |what| Finding::Violated(Violation::new(since, &[], what));
+        let violated = |message| CheckResult::Violated(Violation::new(since, &[], message));
         let deadline = end.deadline(since.at);
-        match end.quiet_since {
-            Some(quiet) if quiet <= deadline => Finding::Held(format!("at {quiet}ms")),
-            Some(quiet) => broken(format!("quiet only at {quiet}ms")),
-            None if end.has_passed(deadline) => broken(format!("still busy at {}ms", end.at)),
-            None => Finding::Pending(format!("still busy at {}ms, when the run ended", end.at)),
+        let ended = end.at.rounded();
+        match end.idle_since {
+            Some(idle) if idle <= deadline => {
+                CheckResult::Held(format!("idle at {}", idle.rounded()))
+            }
+            Some(idle) => violated(format!("went idle too late (at {})", idle.rounded())),
+            None if end.has_passed(deadline) => violated(format!("still active at {ended}")),
+            None => CheckResult::Pending(format!("still active when the run ended at {ended}")),
         }
     }
 }

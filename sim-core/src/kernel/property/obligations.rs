@@ -1,130 +1,147 @@
-//! Who owes what since when, and what is said of it in the end.
+//! Tracks liveness obligations and their deadlines.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Disruptions, End, Finding, Moment, Violation};
+use super::{CheckResult, Disruptions, Moment, RunEnd, Violation};
 use crate::kernel::id::NodeId;
-use crate::kernel::time::{SimTime, Span};
+use crate::kernel::time::{SimDuration, SimTime};
 
-/// What has become of an obligation.
+/// The status of an obligation at the end of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Fate {
-    /// It was discharged in time.
+pub enum ObligationStatus {
+    /// The obligation was discharged by its deadline.
     Discharged,
-    /// It was discharged, but only at this time.
+    /// The obligation was discharged after its deadline, at the given time.
     Late(SimTime),
-    /// It was not discharged, and it is too late for it.
-    Broken,
-    /// It was not discharged, but the run ended before its time had run out.
+    /// The obligation was not discharged, and either its deadline passed or the system went idle.
+    Violated,
+    /// The obligation was not discharged, but the run ended before its deadline.
     Pending,
 }
 
-impl Fate {
-    /// In words, where it is known what it is to have `done` it and what not to have: `was answered only at 17.000ms`, `was not
-    /// answered`, `was not answered before the run ended`.
+impl ObligationStatus {
+    /// Describes the status, given phrases for success and failure. For example, `"decided"` and `"did not decide"`
+    /// produce `decided too late (at 17ms)`, `did not decide` or `did not decide before the run ended`.
     #[must_use]
-    pub fn told(self, done: &str, not_done: &str) -> String {
+    pub fn describe(self, done: &str, not_done: &str) -> String {
         match self {
-            Fate::Discharged => done.to_owned(),
-            Fate::Late(at) => format!("{done} only at {at}ms"),
-            Fate::Broken => not_done.to_owned(),
-            Fate::Pending => format!("{not_done} before the run ended"),
+            ObligationStatus::Discharged => done.to_owned(),
+            ObligationStatus::Late(at) => format!("{done} too late (at {})", at.rounded()),
+            ObligationStatus::Violated => not_done.to_owned(),
+            ObligationStatus::Pending => format!("{not_done} before the run ended"),
         }
     }
 }
 
-impl End {
-    /// What has become of an obligation that arose at `since` and was discharged at the time `discharged`, if it was.
+impl RunEnd {
+    /// Returns the status of an obligation that arose at `since`. `discharged` is the time at which it was discharged,
+    /// if it was.
     #[must_use]
-    pub fn fate(&self, since: SimTime, discharged: Option<SimTime>) -> Fate {
+    pub fn obligation_status(
+        &self,
+        since: SimTime,
+        discharged: Option<SimTime>,
+    ) -> ObligationStatus {
         match discharged {
-            Some(at) if at > self.deadline(since) => Fate::Late(at),
-            Some(_) => Fate::Discharged,
-            None if self.is_final(since) => Fate::Broken,
-            None => Fate::Pending,
+            Some(at) if at > self.deadline(since) => ObligationStatus::Late(at),
+            Some(_) => ObligationStatus::Discharged,
+            None if self.is_final(since) => ObligationStatus::Violated,
+            None => ObligationStatus::Pending,
         }
     }
 }
 
-/// Sums up what has become of obligations, one after the other: only the oldest of those that were not discharged in time
-/// is put into words.
+/// An accumulator that combines the statuses of many obligations into one result. Only the oldest violation and the
+/// oldest pending obligation are kept with a description.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Settlement {
-    /// How many obligations there were.
+pub struct ObligationSummary {
+    /// The total number of obligations.
     pub count: u64,
-    /// How many of them are pending.
+    /// The number of obligations that are still pending.
     pub pending: u64,
     violations: u64,
     oldest_pending: Option<(Moment, String)>,
-    oldest: Option<Violation>,
+    oldest_violation: Option<Violation>,
 }
 
-impl Settlement {
-    /// Takes an obligation of `nodes` that arose at `since`; `what` tells of its fate.
-    pub fn add(&mut self, since: Moment, fate: Fate, nodes: &[NodeId], what: &dyn Fn() -> String) {
+impl ObligationSummary {
+    /// Adds an obligation of `nodes` that arose at `since`. The closure describes the obligation and is called only if
+    /// needed.
+    pub fn add(
+        &mut self,
+        since: Moment,
+        status: ObligationStatus,
+        nodes: &[NodeId],
+        message: &dyn Fn() -> String,
+    ) {
         self.count += 1;
-        match fate {
-            Fate::Discharged => {}
-            Fate::Pending => {
+        match status {
+            ObligationStatus::Discharged => {}
+            ObligationStatus::Pending => {
                 self.pending += 1;
-                let known = self.oldest_pending.as_ref();
-                if known.is_none_or(|(known, _)| since < *known) {
-                    self.oldest_pending = Some((since, what()));
+                let existing = self.oldest_pending.as_ref();
+                if existing.is_none_or(|(existing, _)| since < *existing) {
+                    self.oldest_pending = Some((since, message()));
                 }
             }
-            Fate::Late(_) | Fate::Broken => {
+            ObligationStatus::Late(_) | ObligationStatus::Violated => {
                 self.violations += 1;
-                let known = self.oldest.as_ref();
-                if known.is_none_or(|known| since < known.since) {
-                    self.oldest = Some(Violation::new(since, nodes, what()));
+                let existing = self.oldest_violation.as_ref();
+                if existing.is_none_or(|existing| since < existing.since) {
+                    self.oldest_violation = Some(Violation::new(since, nodes, message()));
                 }
             }
         }
     }
 
-    /// The oldest violation, and for how many more things of this `kind` the same is true (without a name for them they are not
-    /// counted); else the oldest pending obligation; else that the promise was `held`, if there was anything to judge.
+    /// Returns the combined result, which is the first of these that applies:
+    ///
+    /// 1. The oldest violation, with a count of the others. `noun` names the counted items. If it is empty, the count
+    ///    is omitted.
+    /// 2. The oldest pending obligation.
+    /// 3. `NotExercised`, if there were no obligations.
+    /// 4. `Held`, with the summary `held`.
     #[must_use]
-    pub fn finding(self, kind: &str, held: String) -> Finding {
-        match (self.oldest, self.oldest_pending) {
+    pub fn into_result(self, noun: &str, held: String) -> CheckResult {
+        match (self.oldest_violation, self.oldest_pending) {
             (Some(mut violation), _) => {
                 let more = self.violations - 1;
-                if more > 0 && !kind.is_empty() {
+                if more > 0 && !noun.is_empty() {
                     let s = if more == 1 { "" } else { "s" };
-                    let rest = format!("; and so for {more} more {kind}{s}");
-                    violation.what.push_str(&rest);
+                    let rest = format!(" (and {more} more {noun}{s})");
+                    violation.message.push_str(&rest);
                 }
-                Finding::Violated(violation)
+                CheckResult::Violated(violation)
             }
-            (None, Some((_, what))) => Finding::Pending(what),
-            (None, None) if self.count == 0 => Finding::NotExercised,
-            (None, None) => Finding::Held(held),
+            (None, Some((_, message))) => CheckResult::Pending(message),
+            (None, None) if self.count == 0 => CheckResult::NotExercised,
+            (None, None) => CheckResult::Held(held),
         }
     }
 }
 
-/// Something is owed.
+/// A response that is required but has not occurred yet.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Obligation<N = ()> {
-    /// Since when.
+    /// The event that created the obligation.
     pub since: Moment,
-    /// Whom it concerns: who owes it, or to whom it is owed.
+    /// The node that must produce or receive the response.
     pub node: NodeId,
-    /// What else there is to know of it.
-    pub note: N,
+    /// Additional data for the checker.
+    pub data: N,
 }
 
-/// The obligations of a run while it goes on, by name.
+/// The pending obligations of a run, indexed by key.
 ///
-/// They are those of a *bounded response* property (Manna and Pnueli 1992; Alur and Henzinger 1993): whenever this happens, that
-/// happens within a time. In memory are those that are open, and of the others the one that took longest: if that was discharged
-/// in time, all were.
+/// This type implements *bounded response* properties (Manna and Pnueli 1992; Alur and Henzinger 1993): every trigger
+/// must be followed by a response within a time limit. It stores the pending obligations and only the slowest
+/// discharged one. If the slowest met its deadline, all discharged obligations did.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Obligations<K, N = ()> {
-    open: BTreeMap<K, Obligation<N>>,
+    pending: BTreeMap<K, Obligation<N>>,
     /// The discharged obligation with the longest undisrupted wait, and when it was discharged.
     slowest: Option<(K, Obligation<N>, SimTime)>,
-    longest_wait: Span,
+    longest_wait: SimDuration,
     disruptions: Disruptions,
     exempt: BTreeSet<NodeId>,
 }
@@ -136,109 +153,117 @@ impl<K, N> Default for Obligations<K, N> {
 }
 
 impl<K, N> Obligations<K, N> {
-    /// Nothing is owed.
+    /// Creates an empty set of obligations.
     #[must_use]
     pub const fn new() -> Self {
         Obligations {
-            open: BTreeMap::new(),
+            pending: BTreeMap::new(),
             slowest: None,
-            longest_wait: Span::ZERO,
+            longest_wait: SimDuration::ZERO,
             disruptions: Disruptions::new(),
             exempt: BTreeSet::new(),
         }
     }
 
-    /// Suspends deadlines from `moment` to `until`. Call this for every [`Fact::Disrupted`](super::Fact::Disrupted).
+    /// Suspends deadlines from `moment` to `until`. Call this for every
+    /// [`Observation::Disrupted`](super::Observation::Disrupted).
     pub fn suspend(&mut self, moment: Moment, until: SimTime) {
         self.disruptions.add(moment.at, until);
     }
 
-    /// How many are open.
+    /// Returns the number of pending obligations.
     #[must_use]
-    pub fn open(&self) -> usize {
-        self.open.len()
+    pub fn pending(&self) -> usize {
+        self.pending.len()
     }
 }
 
 impl<K: Ord, N> Obligations<K, N> {
-    /// An obligation arises. If one of this name is open already, that one stays.
-    pub fn owe(&mut self, name: K, since: Moment, node: NodeId, note: N) {
+    /// Adds an obligation. Does nothing if one with the same key is already pending or if `node` is exempt.
+    pub fn add(&mut self, key: K, since: Moment, node: NodeId, data: N) {
         if !self.exempt.contains(&node) {
-            let new = Obligation { since, node, note };
-            self.open.entry(name).or_insert(new);
+            let new = Obligation { since, node, data };
+            self.pending.entry(key).or_insert(new);
         }
     }
 
-    /// Removes a pending obligation without discharging it, so that it can be renamed and keep its deadline.
-    pub fn take(&mut self, name: &K) -> Option<Obligation<N>> {
-        self.open.remove(name)
+    /// Removes a pending obligation without discharging it, so that it can be added under another key with the same
+    /// deadline.
+    pub fn take(&mut self, key: &K) -> Option<Obligation<N>> {
+        self.pending.remove(key)
     }
 
-    /// What is owed by this name is done; true if it was open.
-    pub fn discharge(&mut self, name: &K, moment: Moment) -> bool {
-        let Some((name, done)) = self.open.remove_entry(name) else {
+    /// Discharges the obligation with this key. Returns whether it was pending.
+    pub fn discharge(&mut self, key: &K, moment: Moment) -> bool {
+        let Some((key, done)) = self.pending.remove_entry(key) else {
             return false;
         };
         let wait = self.disruptions.longest_wait(done.since.at, moment.at);
         if self.slowest.is_none() || wait > self.longest_wait {
-            self.slowest = Some((name, done, moment.at));
+            self.slowest = Some((key, done, moment.at));
             self.longest_wait = wait;
         }
         true
     }
 
-    /// Nothing that concerns this process is owed any longer: who crashes has forgotten what it asked for.
-    pub fn forgive(&mut self, node: NodeId) {
+    /// Cancels all pending obligations of `node`, for example because it crashed and lost its outstanding requests.
+    pub fn cancel_for_node(&mut self, node: NodeId) {
         self.retain(|_, obligation| obligation.node != node);
     }
 
     /// Drops the pending and all future obligations of a node that is no longer correct.
     pub fn exempt(&mut self, node: NodeId) {
         self.exempt.insert(node);
-        self.forgive(node);
+        self.cancel_for_node(node);
     }
 
-    /// What is not to be `kept` is owed no longer.
-    pub fn retain(&mut self, kept: impl Fn(&K, &Obligation<N>) -> bool) {
-        self.open.retain(|name, obligation| kept(name, obligation));
+    /// Cancels the pending obligations for which the predicate returns `false`.
+    pub fn retain(&mut self, keep: impl Fn(&K, &Obligation<N>) -> bool) {
+        self.pending.retain(|key, obligation| keep(key, obligation));
     }
 
-    /// What is known of an open obligation.
-    pub fn note(&mut self, name: &K) -> Option<&mut N> {
-        self.open.get_mut(name).map(|known| &mut known.note)
+    /// Returns the data of a pending obligation.
+    pub fn data_mut(&mut self, key: &K) -> Option<&mut N> {
+        self.pending.get_mut(key).map(|existing| &mut existing.data)
     }
 
-    /// The first name of an open obligation from this one on.
-    pub fn first_from(&self, name: &K) -> Option<&K> {
-        self.open.range(name..).next().map(|(name, _)| name)
+    /// Returns the smallest key of a pending obligation that is greater than or equal to `key`.
+    pub fn first_key_from(&self, key: &K) -> Option<&K> {
+        self.pending.range(key..).next().map(|(key, _)| key)
     }
 
-    /// What is to be said in the end, where `told` puts into words what has become of an obligation: what was never done; else
-    /// that the slowest was late; else what is pending; else that the promise was `held`.
-    pub fn settle(
+    /// Returns the result at the end of the run, which is the first of these that applies:
+    ///
+    /// 1. A violation for the oldest obligation that was never discharged.
+    /// 2. A violation for the slowest discharged obligation, if it was late.
+    /// 3. The oldest pending obligation.
+    /// 4. `held`.
+    ///
+    /// `describe` formats an obligation and its status. `noun` names the items in the count of further violations.
+    pub fn finish(
         &self,
-        end: &End,
-        kind: &str,
-        held: Finding,
-        told: impl Fn(&K, &Obligation<N>, Fate) -> String,
-    ) -> Finding {
-        let mut settlement = Settlement::default();
-        let mut add = |name, obligation: &Obligation<N>, discharged| {
-            let fate = end.fate(obligation.since.at, discharged);
-            let what = || told(name, obligation, fate);
-            settlement.add(obligation.since, fate, &[obligation.node], &what);
-            fate == Fate::Broken
+        end: &RunEnd,
+        noun: &str,
+        held: CheckResult,
+        describe: impl Fn(&K, &Obligation<N>, ObligationStatus) -> String,
+    ) -> CheckResult {
+        let mut summary = ObligationSummary::default();
+        let mut add = |key, obligation: &Obligation<N>, discharged| {
+            let status = end.obligation_status(obligation.since.at, discharged);
+            let message = || describe(key, obligation, status);
+            summary.add(obligation.since, status, &[obligation.node], &message);
+            status == ObligationStatus::Violated
         };
-        let mut is_broken = false;
-        for (name, obligation) in &self.open {
-            is_broken |= add(name, obligation, None);
+        let mut is_violated = false;
+        for (key, obligation) in &self.pending {
+            is_violated |= add(key, obligation, None);
         }
-        if let Some((name, done, at)) = self.slowest.as_ref().filter(|_| !is_broken) {
-            add(name, done, Some(*at));
+        if let Some((key, done, at)) = self.slowest.as_ref().filter(|_| !is_violated) {
+            add(key, done, Some(*at));
         }
-        match settlement.finding(kind, String::new()) {
-            Finding::Held(_) | Finding::NotExercised => held,
-            finding => finding,
+        match summary.into_result(noun, String::new()) {
+            CheckResult::Held(_) | CheckResult::NotExercised => held,
+            result => result,
         }
     }
 }
@@ -248,60 +273,63 @@ mod tests {
     use super::*;
 
     fn at(ms: u64) -> SimTime {
-        SimTime::ZERO.after(Span::from_millis(ms))
+        SimTime::ZERO.after(SimDuration::from_millis(ms))
     }
 
-    /// The run is broken off at 30 ms, and 10 ms were granted.
-    fn end(disruptions: Disruptions) -> End {
-        End {
-            at: SimTime::ZERO.after(Span::from_millis(30)),
+    /// Returns the end of a run that was stopped at 30 ms, with a time limit of 10 ms per obligation.
+    fn end(disruptions: Disruptions) -> RunEnd {
+        RunEnd {
+            at: SimTime::ZERO.after(SimDuration::from_millis(30)),
             complete: true,
-            quiet_since: None,
-            within: Span::from_millis(10),
+            idle_since: None,
+            within: SimDuration::from_millis(10),
             disruptions,
         }
     }
 
     #[test]
-    fn the_deadline_counts_from_the_obligation_or_the_end_of_a_fault() {
-        let fate = |repair, since, done: Option<u64>| {
-            end(Disruptions::between(at(0), at(repair))).fate(at(since), done.map(at))
+    fn deadline_starts_at_the_obligation_or_the_end_of_a_fault() {
+        let status = |repair, since, done: Option<u64>| {
+            end(Disruptions::between(at(0), at(repair))).obligation_status(at(since), done.map(at))
         };
-        assert_eq!(fate(0, 5, Some(15)), Fate::Discharged);
-        assert_eq!(fate(0, 5, Some(16)), Fate::Late(at(16)));
-        assert_eq!(fate(6, 5, Some(16)), Fate::Discharged);
-        assert_eq!(fate(0, 20, None), Fate::Broken);
-        assert_eq!(fate(0, 21, None), Fate::Pending);
+        assert_eq!(status(0, 5, Some(15)), ObligationStatus::Discharged);
+        assert_eq!(status(0, 5, Some(16)), ObligationStatus::Late(at(16)));
+        assert_eq!(status(6, 5, Some(16)), ObligationStatus::Discharged);
+        assert_eq!(status(0, 20, None), ObligationStatus::Violated);
+        assert_eq!(status(0, 21, None), ObligationStatus::Pending);
     }
 
     #[test]
     fn only_a_fault_that_fires_before_the_deadline_extends_it() {
         // The deadline of "b" is at 12 ms. The fault ends at 18 ms.
         for fires in [12, 13] {
-            let mut owed = Obligations::new();
+            let mut obligations = Obligations::new();
             let moment = |event| Moment {
                 at: at(event),
                 event,
             };
-            owed.suspend(moment(fires), at(18));
+            obligations.suspend(moment(fires), at(18));
             // "c" takes longer than "b", but mostly during the fault.
-            for (name, since, done) in [("a", 1, 5), ("b", 2, 14), ("c", 11, 24)] {
-                owed.owe(name, moment(since), NodeId(0), ());
-                assert!(owed.discharge(&name, moment(done)));
-                assert!(!owed.discharge(&name, moment(done)), "it was done");
+            for (key, since, done) in [("a", 1, 5), ("b", 2, 14), ("c", 11, 24)] {
+                obligations.add(key, moment(since), NodeId(0), ());
+                assert!(obligations.discharge(&key, moment(done)));
+                assert!(
+                    !obligations.discharge(&key, moment(done)),
+                    "the obligation is already discharged"
+                );
             }
-            let held = Finding::Held(String::new());
+            let held = CheckResult::Held(String::new());
             let end = end(Disruptions::between(at(fires), at(18)));
-            let found = owed.settle(&end, "", held.clone(), |name, _, fate| {
-                fate.told(name, "nothing")
+            let result = obligations.finish(&end, "", held.clone(), |key, _, status| {
+                status.describe(key, "nothing")
             });
-            let late = Violation::new(moment(2), &[NodeId(0)], "b only at 14.000ms".into());
+            let late = Violation::new(moment(2), &[NodeId(0)], "b too late (at 14ms)".into());
             let expected = if fires == 13 {
-                Finding::Violated(late)
+                CheckResult::Violated(late)
             } else {
                 held
             };
-            assert_eq!(found, expected);
+            assert_eq!(result, expected);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The law of a message's delay, and its sampler.
+//! Delay distributions and their sampler.
 
 use core::fmt;
 use core::hash::{Hash, Hasher};
@@ -8,145 +8,145 @@ use super::Draws;
 use super::detmath::{exp, ln, round_to_u64};
 use super::keyed::{UNIT_MAX, UNIT_MIN};
 use super::normal::normal_quantile;
-use crate::kernel::time::Span;
+use crate::kernel::time::SimDuration;
 
-/// The law of the delay of one message, in nanoseconds.
+/// A probability distribution of delays, with nanosecond resolution.
 ///
-/// `min` and `max` clamp: what falls outside becomes the bound itself. Without a `max` the bound is
-/// 2⁶⁴ - 1 ns.
+/// Samples outside `min` and `max` are clamped to the bound. If `max` is `None`, the upper bound is 2⁶⁴ - 1 ns.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Delay {
-    /// Always the same.
-    Fixed(Span),
-    /// Every nanosecond from `min` to `max`, both included, is as likely.
+    /// A constant delay.
+    Fixed(SimDuration),
+    /// A uniform distribution over `min..=max`.
     Uniform {
-        /// The smallest delay.
-        min: Span,
-        /// The largest delay, not under `min`.
-        max: Span,
+        /// The minimum delay.
+        min: SimDuration,
+        /// The maximum delay. Must be at least `min`.
+        max: SimDuration,
     },
-    /// Memoryless, with the given `mean` before clamping.
+    /// An exponential distribution.
     Exponential {
-        /// Above zero.
-        mean: Span,
-        /// The smallest delay.
-        min: Span,
-        /// The largest delay, not under `min`.
-        max: Option<Span>,
+        /// The mean before clamping. Must be positive.
+        mean: SimDuration,
+        /// The minimum delay.
+        min: SimDuration,
+        /// The maximum delay. Must be at least `min`.
+        max: Option<SimDuration>,
     },
-    /// The bell curve, before clamping.
+    /// A normal distribution.
     Normal {
-        /// Its centre.
-        mean: Span,
-        /// Its standard deviation; zero is allowed.
-        sd: Span,
-        /// The smallest delay.
-        min: Span,
-        /// The largest delay, not under `min`.
-        max: Option<Span>,
+        /// The mean before clamping.
+        mean: SimDuration,
+        /// The standard deviation before clamping. May be zero.
+        sd: SimDuration,
+        /// The minimum delay.
+        min: SimDuration,
+        /// The maximum delay. Must be at least `min`.
+        max: Option<SimDuration>,
     },
-    /// The logarithm is normal, before clamping: half of the messages take at most `median`, 99 of
-    /// 100 at most `p99`.
+    /// A log-normal distribution, specified by its median and 99th percentile before clamping.
     LogNormal {
-        /// Above zero.
-        median: Span,
-        /// Not under `median`.
-        p99: Span,
-        /// The smallest delay.
-        min: Span,
-        /// The largest delay, not under `min`.
-        max: Option<Span>,
+        /// The median. Must be positive.
+        median: SimDuration,
+        /// The 99th percentile. Must be at least `median`.
+        p99: SimDuration,
+        /// The minimum delay.
+        min: SimDuration,
+        /// The maximum delay. Must be at least `min`.
+        max: Option<SimDuration>,
     },
-    /// A power law: a delay above `x` has probability `(scale / x)^shape`, for `x ≥ scale`.
+    /// A Pareto distribution: for `x ≥ scale`, a delay exceeds `x` with probability `(scale / x)^shape`.
     Pareto {
-        /// The smallest delay, above zero.
-        scale: Span,
-        /// Shape × 10⁶, above zero. There is no mean for a shape up to 1, no variance up to 2.
+        /// The minimum delay. Must be positive.
+        scale: SimDuration,
+        /// The shape parameter times 10⁶. Must be positive. The mean is infinite for a shape up to 1, and the variance
+        /// for a shape up to 2.
         shape_ppm: u32,
-        /// The largest delay, not under `scale`.
-        max: Option<Span>,
+        /// The maximum delay. Must be at least `scale`.
+        max: Option<SimDuration>,
     },
-    /// As measured: each of these is as likely; one that is named twice is twice as likely.
-    Empirical(Arc<[Span]>),
+    /// A uniform choice from a list of measured delays. A value that is listed twice is twice as likely.
+    Empirical(Arc<[SimDuration]>),
 }
 
-/// Why a [`Delay`] is no law.
+/// An invalid parameter of a [`Delay`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DelayError {
-    /// This field has to be above zero.
+    /// A field that must be positive is zero.
     Zero {
         /// The name of the field.
         field: &'static str,
     },
-    /// This field is under that one.
+    /// A field is less than another field that is its lower bound.
     Order {
         /// The name of the field that is too small.
         field: &'static str,
-        /// The name of the field that it must not be under.
-        least: &'static str,
+        /// The name of the field that is the lower bound.
+        lower_bound: &'static str,
     },
-    /// There is nothing to draw from.
+    /// The list of delays is empty.
     Empty {
         /// The name of the field.
         field: &'static str,
     },
 }
 
-/// Draws delays of one law: a [`Delay`] checked, with its constants worked out.
+/// A validated [`Delay`] distribution with precomputed constants, ready for sampling.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sampler {
-    pub(super) law: Law,
+    pub(super) kind: SamplerKind,
     pub(super) min_ns: u64,
     pub(super) max_ns: u64,
 }
 
-/// What the bounds do not say. Times are in nanoseconds.
+/// The distribution family and its parameters, apart from the bounds. Durations are in nanoseconds.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Law {
+pub(super) enum SamplerKind {
     Fixed,
     Uniform,
     Exponential { mean: f64 },
     Normal { mean: f64, sd: f64 },
     LogNormal { median: f64, sigma: f64 },
     Pareto { scale: f64, shape: f64 },
-    Empirical(Arc<[Span]>),
+    Empirical(Arc<[SimDuration]>),
 }
 
-// None of its floats is ever NaN: they are worked out from checked times.
+// The floats are computed from validated durations, so they are never NaN.
 impl Eq for Sampler {}
 
 impl Hash for Sampler {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.min_ns, self.max_ns).hash(state);
-        core::mem::discriminant(&self.law).hash(state);
-        let (one, two) = match &self.law {
-            Law::Fixed | Law::Uniform => return,
-            Law::Empirical(delays) => return delays.hash(state),
-            Law::Exponential { mean } => (*mean, 0.0),
-            Law::Normal { mean, sd } => (*mean, *sd),
-            Law::LogNormal { median, sigma } => (*median, *sigma),
-            Law::Pareto { scale, shape } => (*scale, *shape),
+        core::mem::discriminant(&self.kind).hash(state);
+        let (one, two) = match &self.kind {
+            SamplerKind::Fixed | SamplerKind::Uniform => return,
+            SamplerKind::Empirical(delays) => return delays.hash(state),
+            SamplerKind::Exponential { mean } => (*mean, 0.0),
+            SamplerKind::Normal { mean, sd } => (*mean, *sd),
+            SamplerKind::LogNormal { median, sigma } => (*median, *sigma),
+            SamplerKind::Pareto { scale, shape } => (*scale, *shape),
         };
         (one.to_bits(), two.to_bits()).hash(state);
     }
 }
 
 impl Delay {
-    /// Checks the parameters and works out what can be worked out once.
+    /// Validates the parameters and returns a sampler.
     ///
     /// # Errors
-    /// [`DelayError`] when a parameter is zero, or two are in the wrong order.
+    /// Returns a [`DelayError`] if a parameter that must be positive is zero, the bounds are reversed, or the list of
+    /// delays is empty.
     pub fn sampler(&self) -> Result<Sampler, DelayError> {
-        let (law, min, max) = match self.clone() {
-            Self::Fixed(delay) => (Law::Fixed, delay, Some(delay)),
-            Self::Uniform { min, max } => (Law::Uniform, min, Some(max)),
+        let (distribution, min, max) = match self.clone() {
+            Self::Fixed(delay) => (SamplerKind::Fixed, delay, Some(delay)),
+            Self::Uniform { min, max } => (SamplerKind::Uniform, min, Some(max)),
             Self::Exponential { mean, min, max } => {
                 let mean = positive(mean, "mean")?;
-                (Law::Exponential { mean }, min, max)
+                (SamplerKind::Exponential { mean }, min, max)
             }
             Self::Normal { mean, sd, min, max } => {
                 let (mean, sd) = (float_ns(mean), float_ns(sd));
-                (Law::Normal { mean, sd }, min, max)
+                (SamplerKind::Normal { mean, sd }, min, max)
             }
             Self::LogNormal {
                 median,
@@ -157,7 +157,7 @@ impl Delay {
                 in_order(("p99", p99), ("median", median))?;
                 let median = positive(median, "median")?;
                 let sigma = ln(float_ns(p99) / median) / Z_99;
-                (Law::LogNormal { median, sigma }, min, max)
+                (SamplerKind::LogNormal { median, sigma }, min, max)
             }
             Self::Pareto {
                 scale,
@@ -171,24 +171,24 @@ impl Delay {
                     in_order(("max", max), ("scale", scale))?;
                 }
                 let shape = f64::from(shape_ppm) / 1e6;
-                let law = Law::Pareto {
+                let distribution = SamplerKind::Pareto {
                     scale: positive(scale, "scale")?,
                     shape,
                 };
-                (law, scale, max)
+                (distribution, scale, max)
             }
             Self::Empirical(delays) => {
                 let (Some(min), Some(max)) = (delays.iter().min(), delays.iter().max()) else {
                     return Err(DelayError::Empty { field: "delays" });
                 };
                 let (min, max) = (*min, *max);
-                (Law::Empirical(delays), min, Some(max))
+                (SamplerKind::Empirical(delays), min, Some(max))
             }
         };
-        let max = max.unwrap_or(Span::from_nanos(u64::MAX));
+        let max = max.unwrap_or(SimDuration::from_nanos(u64::MAX));
         in_order(("max", max), ("min", min))?;
         Ok(Sampler {
-            law,
+            kind: distribution,
             min_ns: min.as_nanos(),
             max_ns: max.as_nanos(),
         })
@@ -196,18 +196,20 @@ impl Delay {
 }
 
 impl Sampler {
-    /// No delay is longer; the largest that a span can hold where the law sets no bound.
+    /// Returns the configured upper bound, or the maximum duration if the distribution is unbounded.
     #[must_use]
-    pub fn longest(&self) -> Span {
-        match &self.law {
-            Law::Empirical(delays) => delays.iter().copied().max().unwrap_or(Span::ZERO),
-            _ => Span::from_nanos(self.max_ns),
+    pub fn upper_bound(&self) -> SimDuration {
+        match &self.kind {
+            SamplerKind::Empirical(delays) => {
+                delays.iter().copied().max().unwrap_or(SimDuration::ZERO)
+            }
+            _ => SimDuration::from_nanos(self.max_ns),
         }
     }
 
-    /// The delay drawn in this lane: one word (a uniform one, seldom, more).
+    /// Samples the delay for `lane`. This uses one random word, except when a uniform sample is rejected and redrawn.
     ///
-    /// With `u` of [`Draws::unit`], and Φ⁻¹ of [`normal_quantile`](super::normal_quantile):
+    /// In the formulas, `u` is [`Draws::unit`] and Φ⁻¹ is [`normal_quantile`](super::normal_quantile):
     ///
     /// ```text
     /// Fixed, Uniform   integers only: min + below(max - min + 1)
@@ -215,57 +217,68 @@ impl Sampler {
     /// Normal           mean + sd · Φ⁻¹(u)
     /// LogNormal        median · exp(sigma · Φ⁻¹(u)),   sigma = ln(p99 / median) / Φ⁻¹(0.99)
     /// Pareto           scale · exp(-ln u / shape)
-    /// Empirical        integers only: the item number below(count)
+    /// Empirical        integers only: the item at index below(count)
     /// ```
     ///
-    /// rounded once to whole nanoseconds, halves up, saturating, and clamped to the bounds.
+    /// The result is rounded half up to nanoseconds, saturating on overflow, and then clamped to the bounds.
     #[inline]
-    pub fn sample(&self, draws: Draws, lane: u32) -> Span {
-        let ns = match &self.law {
-            Law::Fixed => self.min_ns,
-            Law::Uniform => match (self.max_ns - self.min_ns).checked_add(1) {
+    pub fn sample(&self, draws: Draws, lane: u32) -> SimDuration {
+        let ns = match &self.kind {
+            SamplerKind::Fixed => self.min_ns,
+            SamplerKind::Uniform => match (self.max_ns - self.min_ns).checked_add(1) {
                 Some(count) => self.min_ns + draws.below(lane, count),
                 None => draws.word(lane),
             },
-            Law::Empirical(delays) => {
+            SamplerKind::Empirical(delays) => {
                 #[expect(
                     clippy::cast_possible_truncation,
-                    reason = "below the length of a slice"
+                    reason = "the value is less than the slice length"
                 )]
                 let item = draws.below(lane, delays.len() as u64) as usize;
                 return delays[item];
             }
             _ => self.at_quantile(draws.unit(lane)),
         };
-        Span::from_nanos(ns)
+        SimDuration::from_nanos(ns)
     }
 
-    /// The smallest delay that can ever be drawn: no bound, but the value at the extreme draw.
-    pub fn min(&self) -> Span {
-        Span::from_nanos(match self.law {
-            Law::Fixed | Law::Uniform | Law::Empirical(_) => self.min_ns,
-            Law::Exponential { .. } | Law::Pareto { .. } => self.at_quantile(UNIT_MAX),
-            Law::Normal { .. } | Law::LogNormal { .. } => self.at_quantile(UNIT_MIN),
+    /// Returns the smallest delay that can actually be sampled, which may be greater than the configured minimum.
+    pub fn min(&self) -> SimDuration {
+        SimDuration::from_nanos(match self.kind {
+            SamplerKind::Fixed | SamplerKind::Uniform | SamplerKind::Empirical(_) => self.min_ns,
+            SamplerKind::Exponential { .. } | SamplerKind::Pareto { .. } => {
+                self.at_quantile(UNIT_MAX)
+            }
+            SamplerKind::Normal { .. } | SamplerKind::LogNormal { .. } => {
+                self.at_quantile(UNIT_MIN)
+            }
         })
     }
 
-    /// The largest delay that can ever be drawn: no bound, but the value at the extreme draw.
-    pub fn max(&self) -> Span {
-        Span::from_nanos(match self.law {
-            Law::Fixed | Law::Uniform | Law::Empirical(_) => self.max_ns,
-            Law::Exponential { .. } | Law::Pareto { .. } => self.at_quantile(UNIT_MIN),
-            Law::Normal { .. } | Law::LogNormal { .. } => self.at_quantile(UNIT_MAX),
+    /// Returns the largest delay that can actually be sampled, which may be less than the configured maximum.
+    pub fn max(&self) -> SimDuration {
+        SimDuration::from_nanos(match self.kind {
+            SamplerKind::Fixed | SamplerKind::Uniform | SamplerKind::Empirical(_) => self.max_ns,
+            SamplerKind::Exponential { .. } | SamplerKind::Pareto { .. } => {
+                self.at_quantile(UNIT_MIN)
+            }
+            SamplerKind::Normal { .. } | SamplerKind::LogNormal { .. } => {
+                self.at_quantile(UNIT_MAX)
+            }
         })
     }
 
-    /// The inverse distribution function of the continuous laws, falling for two of them.
+    /// Evaluates the inverse CDF of a continuous distribution. For the exponential and Pareto distributions, `u` is the
+    /// upper tail probability, so the result decreases with `u`.
     fn at_quantile(&self, u: f64) -> u64 {
-        let ns = match self.law {
-            Law::Fixed | Law::Uniform | Law::Empirical(_) => unreachable!("drawn from integers"),
-            Law::Exponential { mean } => mean * -ln(u),
-            Law::Normal { mean, sd } => mean + sd * normal_quantile(u),
-            Law::LogNormal { median, sigma } => median * exp(sigma * normal_quantile(u)),
-            Law::Pareto { scale, shape } => scale * exp(-ln(u) / shape),
+        let ns = match self.kind {
+            SamplerKind::Fixed | SamplerKind::Uniform | SamplerKind::Empirical(_) => {
+                unreachable!("discrete distributions are sampled with integers")
+            }
+            SamplerKind::Exponential { mean } => mean * -ln(u),
+            SamplerKind::Normal { mean, sd } => mean + sd * normal_quantile(u),
+            SamplerKind::LogNormal { median, sigma } => median * exp(sigma * normal_quantile(u)),
+            SamplerKind::Pareto { scale, shape } => scale * exp(-ln(u) / shape),
         };
         round_to_u64(ns).clamp(self.min_ns, self.max_ns)
     }
@@ -274,9 +287,11 @@ impl Sampler {
 impl fmt::Display for DelayError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Zero { field } => write!(f, "`{field}` has to be above zero"),
-            Self::Order { field, least } => write!(f, "`{field}` is under `{least}`"),
-            Self::Empty { field } => write!(f, "`{field}` has to hold one at least"),
+            Self::Zero { field } => write!(f, "`{field}` must be greater than zero"),
+            Self::Order { field, lower_bound } => {
+                write!(f, "`{field}` must be at least `{lower_bound}`")
+            }
+            Self::Empty { field } => write!(f, "`{field}` must not be empty"),
         }
     }
 }
@@ -286,23 +301,23 @@ impl core::error::Error for DelayError {}
 /// Φ⁻¹(0.99).
 const Z_99: f64 = 2.326_347_874_040_841;
 
-fn float_ns(span: Span) -> f64 {
-    span.as_nanos() as f64
+fn float_ns(duration: SimDuration) -> f64 {
+    duration.as_nanos() as f64
 }
 
-fn positive(span: Span, field: &'static str) -> Result<f64, DelayError> {
-    if span.as_nanos() == 0 {
+fn positive(duration: SimDuration, field: &'static str) -> Result<f64, DelayError> {
+    if duration.as_nanos() == 0 {
         return Err(DelayError::Zero { field });
     }
-    Ok(float_ns(span))
+    Ok(float_ns(duration))
 }
 
 fn in_order(
-    (field, large): (&'static str, Span),
-    (least, small): (&'static str, Span),
+    (field, large): (&'static str, SimDuration),
+    (lower_bound, small): (&'static str, SimDuration),
 ) -> Result<(), DelayError> {
     if large < small {
-        return Err(DelayError::Order { field, least });
+        return Err(DelayError::Order { field, lower_bound });
     }
     Ok(())
 }
@@ -310,21 +325,21 @@ fn in_order(
 #[cfg(test)]
 mod tests {
     use super::super::statistics::{chi_square_deviation, kolmogorov_smirnov};
-    use super::super::{Key, Purpose};
+    use super::super::{DrawKey, Purpose};
     use super::*;
 
     const MS: u64 = 1_000_000;
 
-    fn ms(n: u64) -> Span {
-        Span::from_nanos(n * MS)
+    fn ms(n: u64) -> SimDuration {
+        SimDuration::from_nanos(n * MS)
     }
 
     fn sampler(delay: Delay) -> Sampler {
         delay.sampler().unwrap()
     }
 
-    fn laws() -> [Delay; 5] {
-        let (min, max) = (Span::from_nanos(0), None);
+    fn all_distributions() -> [Delay; 5] {
+        let (min, max) = (SimDuration::from_nanos(0), None);
         [
             Delay::Uniform {
                 min: ms(1),
@@ -355,10 +370,10 @@ mod tests {
         ]
     }
 
-    /// Published vectors in nanoseconds: seed 42, purpose `Delay`, who 7, ordinal 1000, lanes 0 to 7.
+    /// Reference vectors in nanoseconds, for seed 42, purpose `Delay`, entity 7, ordinal 1000 and lanes 0 to 7.
     #[test]
-    fn vectors() {
-        let draws = Key::new(42, Purpose::Delay).at(7, 1000);
+    fn matches_reference_vectors() {
+        let draws = DrawKey::new(42, Purpose::Delay).at(7, 1000);
         let expected = [
             [
                 8403878, 5451775, 2725540, 3316689, 3461354, 1313655, 4018213, 2104616,
@@ -376,24 +391,27 @@ mod tests {
                 1138996, 1598845, 3007541, 2471249, 2373443, 9372602, 2071707, 4049057,
             ],
         ];
-        for (law, expected) in laws().into_iter().zip(expected) {
-            let drawn = [0, 1, 2, 3, 4, 5, 6, 7]
-                .map(|lane| sampler(law.clone()).sample(draws, lane).as_nanos());
-            assert_eq!(drawn, expected, "{law:?}");
+        for (distribution, expected) in all_distributions().into_iter().zip(expected) {
+            let sampled = [0, 1, 2, 3, 4, 5, 6, 7]
+                .map(|lane| sampler(distribution.clone()).sample(draws, lane).as_nanos());
+            assert_eq!(sampled, expected, "{distribution:?}");
         }
         assert_eq!(sampler(Delay::Fixed(ms(3))).sample(draws, 0), ms(3));
     }
 
     fn samples(delay: Delay) -> Vec<f64> {
         let sampler = sampler(delay);
-        let key = Key::new(11, Purpose::Delay);
+        let key = DrawKey::new(11, Purpose::Delay);
         let draw = |i| sampler.sample(key.at(1, i), 0).as_nanos() as f64;
         (0..20_000).map(draw).collect()
     }
 
-    #[expect(clippy::disallowed_methods, reason = "the reference of these tests")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "std is the reference implementation for these tests"
+    )]
     mod cdf {
-        /// Marsaglia 2004, "Evaluating the normal distribution": the plain series.
+        /// Computes the normal CDF with the Taylor series from Marsaglia 2004, "Evaluating the Normal Distribution".
         pub fn normal(z: f64) -> f64 {
             if z.abs() > 7.0 {
                 return f64::from(z > 0.0);
@@ -421,8 +439,8 @@ mod tests {
     }
 
     #[test]
-    fn distributions() {
-        let [uniform, exponential, normal, log_normal, pareto] = laws().map(samples);
+    fn samples_pass_kolmogorov_smirnov_test() {
+        let [uniform, exponential, normal, log_normal, pareto] = all_distributions().map(samples);
         let ms = MS as f64;
         let distances = [
             kolmogorov_smirnov(uniform, |x| (x / ms - 1.0) / 9.0),
@@ -435,36 +453,36 @@ mod tests {
             distances.iter().all(|d| (0.3..1.95).contains(d)),
             "{distances:.2?}"
         );
-        // The test can see: a mean that is 6 % off.
+        // Check the test's sensitivity: it must detect a mean that is off by 6%.
         assert!(kolmogorov_smirnov(exponential, |x| cdf::exponential(x / ms / 5.3)) > 1.95);
     }
 
     #[test]
     fn uniform_includes_both_ends() {
-        let [min, max] = [10, 15].map(Span::from_nanos);
+        let [min, max] = [10, 15].map(SimDuration::from_nanos);
         let mut counts = [0; 6];
         for ns in samples(Delay::Uniform { min, max }) {
-            let place = (10..16).position(|ns_wanted| f64::from(ns_wanted) == ns);
-            counts[place.unwrap()] += 1;
+            let index = (10..16).position(|ns_wanted| f64::from(ns_wanted) == ns);
+            counts[index.unwrap()] += 1;
         }
         assert!(chi_square_deviation(&counts) < 4.0, "{counts:?}");
-        let [min, max] = [0, u64::MAX].map(Span::from_nanos);
-        let draws = Key::new(1, Purpose::Delay).at(0, 0);
+        let [min, max] = [0, u64::MAX].map(SimDuration::from_nanos);
+        let draws = DrawKey::new(1, Purpose::Delay).at(0, 0);
         let widest = sampler(Delay::Uniform { min, max }).sample(draws, 4);
         assert_eq!(widest.as_nanos(), draws.word(4));
     }
 
     #[test]
-    fn half_are_under_the_median_and_99_of_100_under_p99() {
+    fn log_normal_matches_median_and_p99() {
         let delay = Delay::LogNormal {
             median: ms(20),
             p99: ms(100),
             min: ms(0),
             max: None,
         };
-        let drawn = samples(delay);
+        let sampled = samples(delay);
         let under = |limit: u64| {
-            drawn
+            sampled
                 .iter()
                 .filter(|&&ns| ns <= (limit * MS) as f64)
                 .count()
@@ -474,7 +492,7 @@ mod tests {
     }
 
     #[test]
-    fn bounds_are_kept_and_reached() {
+    fn samples_are_clamped_to_bounds() {
         let (min, max) = (ms(15), Some(ms(30)));
         for delay in [
             Delay::Exponential {
@@ -502,16 +520,16 @@ mod tests {
         ] {
             let sampler = sampler(delay.clone());
             assert_eq!((sampler.min(), sampler.max()), (ms(15), ms(30)));
-            let drawn = samples(delay);
-            assert!(drawn.iter().all(|ns| (15e6..=30e6).contains(ns)));
-            assert!(drawn.contains(&30e6));
+            let sampled = samples(delay);
+            assert!(sampled.iter().all(|ns| (15e6..=30e6).contains(ns)));
+            assert!(sampled.contains(&30e6));
         }
     }
 
     #[test]
     fn extremes_without_bounds() {
-        let ends = laws().map(|law| {
-            let sampler = sampler(law);
+        let ends = all_distributions().map(|distribution| {
+            let sampler = sampler(distribution);
             (sampler.min().as_nanos(), sampler.max().as_nanos())
         });
         let expected = [
@@ -522,14 +540,14 @@ mod tests {
             (1_000_000, 43_290_557_638_723_648),
         ];
         assert_eq!(ends, expected);
-        for (law, (min, max)) in laws().into_iter().zip(ends) {
+        for (distribution, (min, max)) in all_distributions().into_iter().zip(ends) {
             assert!(
-                samples(law)
+                samples(distribution)
                     .iter()
                     .all(|&ns| ns >= min as f64 && ns <= max as f64)
             );
         }
-        // Beyond all numbers: the bound.
+        // A sample that overflows saturates at the upper bound.
         let heavy = Delay::Pareto {
             scale: ms(1),
             shape_ppm: 1,
@@ -539,26 +557,29 @@ mod tests {
     }
 
     #[test]
-    fn measured_delays_are_all_as_likely() {
+    fn empirical_samples_are_uniform() {
         let delays = [ms(3), ms(1), ms(3), ms(40)];
-        let law = Delay::Empirical(delays.into());
-        let drawn = samples(law.clone());
+        let distribution = Delay::Empirical(delays.into());
+        let sampled = samples(distribution.clone());
         let counts =
-            [1.0, 3.0, 40.0].map(|delay| drawn.iter().filter(|ns| **ns == delay * 1e6).count());
-        // 20,000 draws; the deviation of a quarter of them is 61.
+            [1.0, 3.0, 40.0].map(|delay| sampled.iter().filter(|ns| **ns == delay * 1e6).count());
+        // In 20,000 samples, a value with probability 1/4 has a standard deviation of 61.
         for (count, expected) in counts.into_iter().zip([5_000, 10_000, 5_000]) {
             assert!(count.abs_diff(expected) < 300, "{counts:?}");
         }
         assert_eq!(
-            (sampler(law.clone()).min(), sampler(law).max()),
+            (
+                sampler(distribution.clone()).min(),
+                sampler(distribution).max()
+            ),
             (ms(1), ms(40))
         );
-        let nothing = Delay::Empirical([].into()).sampler();
-        assert_eq!(nothing, Err(DelayError::Empty { field: "delays" }));
+        let empty = Delay::Empirical([].into()).sampler();
+        assert_eq!(empty, Err(DelayError::Empty { field: "delays" }));
     }
 
     #[test]
-    fn degenerate_laws_are_constant() {
+    fn degenerate_distributions_are_constant() {
         let (min, max) = (ms(0), None);
         for delay in [
             Delay::Fixed(ms(7)),
@@ -587,10 +608,10 @@ mod tests {
     }
 
     #[test]
-    fn wrong_parameters() {
+    fn rejects_invalid_parameters() {
         let (min, max) = (ms(2), Some(ms(1)));
         let zero = |field| Err(DelayError::Zero { field });
-        let order = |field, least| Err(DelayError::Order { field, least });
+        let order = |field, lower_bound| Err(DelayError::Order { field, lower_bound });
         for (delay, error) in [
             (
                 Delay::Uniform {

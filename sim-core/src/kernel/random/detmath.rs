@@ -1,15 +1,15 @@
-//! Logarithm and exponential with the same bits everywhere.
+//! Logarithm and exponential functions that are bit-identical on every platform.
 //!
-//! Made of `+ - * /` and integer operations only, each of which IEEE 754 defines to the last bit.
-//! The standard library's functions have other bits on other platforms and in other builds.
+//! These functions use only `+ - * /`, which IEEE 754 specifies exactly, and integer operations. The results of the
+//! standard library's functions vary between platforms and builds.
 //!
-//! [`ln`], [`exp`] and [`log2`] are at most 0.9 ULP off the truth (10⁶ points each, against 200 bits);
-//! the contract is 2 ULP. The polynomials are the plain series, with coefficients that can be checked
-//! by eye; the reductions are those of fdlibm (Sun Microsystems 1993).
+//! [`ln`], [`exp`] and [`log2`] guarantee an error of at most 2 ULP. The largest measured error is 0.9 ULP (10⁶ points
+//! each, against a 200-bit reference). The polynomials are Taylor series, whose coefficients are easy to verify. The
+//! argument reductions come from fdlibm (Sun Microsystems 1993).
 
-/// The natural logarithm of `x`.
+/// Returns the natural logarithm of `x`.
 ///
-/// -∞ for zero, NaN for a negative number and for NaN, +∞ for +∞. Exactly 0 for 1.
+/// The result is -∞ for zero, NaN for a negative number or NaN, +∞ for +∞, and exactly 0 for 1.
 pub fn ln(x: f64) -> f64 {
     let Some((k, m)) = split(x) else {
         return ln_of_special(x);
@@ -25,9 +25,9 @@ pub fn ln(x: f64) -> f64 {
     k * LN2_HIGH - ((half_square - (correction + k * LN2_LOW)) - f)
 }
 
-/// The binary logarithm of `x`, exact when `x` is a power of two.
+/// Returns the base-2 logarithm of `x`, which is exact if `x` is a power of two.
 ///
-/// -∞ for zero, NaN for a negative number and for NaN, +∞ for +∞.
+/// The result is -∞ for zero, NaN for a negative number or NaN, and +∞ for +∞.
 pub fn log2(x: f64) -> f64 {
     let Some((k, m)) = split(x) else {
         return ln_of_special(x);
@@ -35,19 +35,20 @@ pub fn log2(x: f64) -> f64 {
     let f = m - 1.0;
     let half_square = 0.5 * f * f;
     let (s, tail) = atanh_tail(f);
-    // ln(1 + f) as a sum of two floats, the first short enough for an exact product.
+    // Split ln(1 + f) into two floats. The high part has few enough bits for an exact product.
     let high = f64::from_bits((f - half_square).to_bits() & HIGH_WORD);
     let low = ((f - high) - half_square) + s * (half_square + tail);
     let main = high * LOG2_E_HIGH;
     let rest = (low + high) * LOG2_E_LOW + low * LOG2_E_HIGH;
-    // |k| ≥ 1 > |main|, or k is zero: what the first sum rounds away comes back in the second.
+    // Compensated summation: |k| ≥ 1 > |main| or k is zero, so the second sum recovers the rounding error of the
+    // first.
     let sum = k + main;
     sum + (((k - sum) + main) + rest)
 }
 
-/// *e* to the power of `x`.
+/// Returns *e* raised to the power `x`.
 ///
-/// +∞ above 709.782…, 0 under -745.133…, NaN for NaN. Exactly 1 for 0.
+/// The result is +∞ above 709.782…, 0 below -745.133…, NaN for NaN, and exactly 1 for 0.
 pub fn exp(x: f64) -> f64 {
     if x.is_nan() {
         return x;
@@ -58,27 +59,27 @@ pub fn exp(x: f64) -> f64 {
     if x < EXP_UNDERFLOW {
         return 0.0;
     }
-    // x = k·ln 2 + r, |r| ≤ 0.35, with r as the sum of an exact and a small part.
+    // Reduce to x = k·ln 2 + r with |r| ≤ 0.35, where r is an exact high part minus a small low part.
     let k = nearest_integer(x * LOG2_E);
     let k_float = k as f64;
     let high = x - k_float * LN2_HIGH;
     let low = k_float * LN2_LOW;
     let r = high - low;
     let series = polynomial(r, &EXP_SERIES);
-    // 1 + high as a sum of two floats, so that only the last addition rounds away anything large.
+    // Keep the rounding error of 1 + high, so that only the final addition has a significant error.
     let sum = 1.0 + high;
     let lost = high - (sum - 1.0);
     scale(sum + (lost + (r * r * series - low)), k)
 }
 
-/// Rounds to the nearest integer, halves up, and saturates: 0 for negative numbers and NaN.
+/// Rounds half up to an integer, saturating on overflow. Returns 0 for negative numbers and NaN.
 pub(super) fn round_to_u64(x: f64) -> u64 {
     #[expect(
         clippy::cast_possible_truncation,
-        reason = "truncates and saturates by definition; the rest is added below"
+        reason = "the cast truncates and saturates on purpose; the fraction is rounded below"
     )]
     let whole = x as u64;
-    // From 2⁵² on every float is an integer, and the subtraction under it is exact.
+    // Floats of 2⁵² and above are integers. Below that, the subtraction is exact.
     if x < TWO_52 {
         let rest = x - whole as f64;
         return whole + u64::from(rest >= 0.5);
@@ -86,7 +87,7 @@ pub(super) fn round_to_u64(x: f64) -> u64 {
     whole
 }
 
-/// `x = 2^k · m` with `m` in [√½, √2) and `k` as a float; `None` unless `x` is positive and finite.
+/// Returns `(k, m)` such that `x = 2^k · m` with `m` in [√½, √2), or `None` unless `x` is positive and finite.
 #[inline]
 fn split(x: f64) -> Option<(f64, f64)> {
     if !(x > 0.0 && x < f64::INFINITY) {
@@ -114,7 +115,7 @@ fn ln_of_special(x: f64) -> f64 {
     }
 }
 
-/// For `s = f / (2 + f)`, where `ln(1 + f) = 2·atanh(s)`: `s`, and the series `2·atanh(s)/s - 2`.
+/// Returns `s = f / (2 + f)` and the series for `2·atanh(s)/s - 2`, where `ln(1 + f) = 2·atanh(s)`.
 #[inline]
 fn atanh_tail(f: f64) -> (f64, f64) {
     let s = f / (2.0 + f);
@@ -122,7 +123,8 @@ fn atanh_tail(f: f64) -> (f64, f64) {
     (s, z * polynomial(z, &ATANH_SERIES))
 }
 
-/// Coefficients in rising powers. Two Horner's rules, for the even and the odd powers: half the wait.
+/// Evaluates a polynomial with coefficients in ascending order. Separate Horner chains for the even and odd powers
+/// halve the latency.
 #[inline]
 fn polynomial<const N: usize>(x: f64, coefficients: &[f64; N]) -> f64 {
     let square = x * x;
@@ -133,19 +135,19 @@ fn polynomial<const N: usize>(x: f64, coefficients: &[f64; N]) -> f64 {
     sums[0] + sums[1] * x
 }
 
-/// Halves away from zero. `|x|` is under 2⁵².
+/// Rounds half away from zero. Requires `|x| < 2⁵²`.
 #[inline]
 fn nearest_integer(x: f64) -> i64 {
     let shifted = if x < 0.0 { x - 0.5 } else { x + 0.5 };
     #[expect(
         clippy::cast_possible_truncation,
-        reason = "truncation after adding a half"
+        reason = "rounds by truncating after adding one half"
     )]
     let whole = shifted as i64;
     whole
 }
 
-/// `2^k · x` for `x` in (0.5, 2) and `-1080 < k ≤ 1024`, rounded at most once.
+/// Returns `2^k · x` for `x` in (0.5, 2) and `-1080 < k ≤ 1024`, rounding at most once.
 #[inline]
 fn scale(x: f64, k: i64) -> f64 {
     if k > 1023 {
@@ -157,7 +159,7 @@ fn scale(x: f64, k: i64) -> f64 {
     }
 }
 
-/// 2^k for a normal result, `-1022 ≤ k ≤ 1023`.
+/// Returns `2^k` for `-1022 ≤ k ≤ 1023`, the range of normal floats.
 #[inline]
 fn power_of_two(k: i64) -> f64 {
     f64::from_bits(((k + 1023) << 52) as u64)
@@ -170,19 +172,19 @@ const HIGH_WORD: u64 = 0xFFFF_FFFF_0000_0000;
 /// √½, rounded down.
 const SQRT_HALF_BITS: i64 = 0x3FE6_A09E_667F_3BCC;
 
-/// ln 2 to 32 bits, so that its product with an exponent is exact, and what is missing.
+/// ln 2, split into a 32-bit high part, whose product with an exponent is exact, and the remainder.
 const LN2_HIGH: f64 = f64::from_bits(0x3FE6_2E42_FEE0_0000);
 const LN2_LOW: f64 = f64::from_bits(0x3DEA_39EF_3579_3C76);
-/// 1/ln 2, to 32 bits, and what is missing.
+/// 1/ln 2, followed by its 32-bit high part and the remainder.
 const LOG2_E: f64 = std::f64::consts::LOG2_E;
 const LOG2_E_HIGH: f64 = f64::from_bits(0x3FF7_1547_6520_0000);
 const LOG2_E_LOW: f64 = f64::from_bits(0x3DE7_05FC_2EEF_A200);
 
-/// The largest float whose exponential is finite, and the smallest whose is not rounded to 0.
+/// The largest argument for which `exp` is finite, and the smallest for which it does not round to 0.
 const EXP_OVERFLOW: f64 = f64::from_bits(0x4086_2E42_FEFA_39EF);
 const EXP_UNDERFLOW: f64 = f64::from_bits(0xC087_4910_D52D_3051);
 
-/// 2/3, 2/5, 2/7, …, 2/23: for s² ≤ 0.0295 the next term is under 2⁻⁶².
+/// 2/3, 2/5, 2/7, …, 2/23. For s² ≤ 0.0295, the next term is less than 2⁻⁶².
 const ATANH_SERIES: [f64; 11] = [
     2.0 / 3.0,
     2.0 / 5.0,
@@ -197,7 +199,7 @@ const ATANH_SERIES: [f64; 11] = [
     2.0 / 23.0,
 ];
 
-/// 1/2!, 1/3!, …, 1/14!: for |r| ≤ 0.35 the next term is under 2⁻⁶².
+/// 1/2!, 1/3!, …, 1/14!. For |r| ≤ 0.35, the next term is less than 2⁻⁶².
 const EXP_SERIES: [f64; 13] = [
     1.0 / 2.0,
     1.0 / 6.0,
@@ -216,10 +218,10 @@ const EXP_SERIES: [f64; 13] = [
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Key, Purpose};
+    use super::super::{DrawKey, Purpose};
     use super::*;
 
-    /// Distance in floats; both of one sign, or zero.
+    /// Returns the distance in ULP between two floats that have the same sign or are zero.
     fn ulps(a: f64, b: f64) -> u64 {
         (a - b)
             .abs()
@@ -227,15 +229,15 @@ mod tests {
             .min(a.to_bits().abs_diff(b.to_bits()))
     }
 
-    /// Floats from `from` to `to`, spread evenly, and the largest distance in ULP.
-    fn largest_distance(
+    /// Returns the largest error in ULP over `n` uniform samples between `from` and `to`.
+    fn max_ulp_error(
         from: f64,
         to: f64,
         n: u64,
         f: fn(f64) -> f64,
         reference: fn(f64) -> f64,
     ) -> u64 {
-        let key = Key::new(1, Purpose::Workload);
+        let key = DrawKey::new(1, Purpose::Workload);
         let mut largest = 0;
         for i in 0..n {
             let x = from + (to - from) * key.at(0, i).unit(0);
@@ -244,44 +246,53 @@ mod tests {
         largest
     }
 
-    /// Positive finite floats with every exponent.
-    fn largest_distance_over_all(n: u64, f: fn(f64) -> f64, reference: fn(f64) -> f64) -> u64 {
-        let key = Key::new(1, Purpose::Workload);
+    /// Returns the largest error in ULP over `n` positive finite floats of all magnitudes.
+    fn max_ulp_error_over_all_floats(n: u64, f: fn(f64) -> f64, reference: fn(f64) -> f64) -> u64 {
+        let key = DrawKey::new(1, Purpose::Workload);
         let all = f64::INFINITY.to_bits();
         let floats = (0..n).map(|i| f64::from_bits(key.at(1, i).below(0, all)));
         floats.map(|x| ulps(f(x), reference(x))).max().unwrap()
     }
 
-    // The standard library's own results are within 1 ULP of the truth here, so 2 ULP allow for it.
-    #[expect(clippy::disallowed_methods, reason = "the reference of this test")]
+    // The standard library is accurate to 1 ULP here, so the tests allow a difference of 2 ULP.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "std is the reference implementation for this test"
+    )]
     const STD_LN: fn(f64) -> f64 = f64::ln;
-    #[expect(clippy::disallowed_methods, reason = "the reference of this test")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "std is the reference implementation for this test"
+    )]
     const STD_LOG2: fn(f64) -> f64 = f64::log2;
-    #[expect(clippy::disallowed_methods, reason = "the reference of this test")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "std is the reference implementation for this test"
+    )]
     const STD_EXP: fn(f64) -> f64 = f64::exp;
 
     #[test]
-    fn ln_is_near_the_standard_one() {
-        assert!(largest_distance(0.0, 1.0, 400_000, ln, STD_LN) <= 2);
-        assert!(largest_distance(0.5, 2.0, 400_000, ln, STD_LN) <= 2);
-        assert!(largest_distance_over_all(200_000, ln, STD_LN) <= 2);
+    fn ln_matches_std() {
+        assert!(max_ulp_error(0.0, 1.0, 400_000, ln, STD_LN) <= 2);
+        assert!(max_ulp_error(0.5, 2.0, 400_000, ln, STD_LN) <= 2);
+        assert!(max_ulp_error_over_all_floats(200_000, ln, STD_LN) <= 2);
     }
 
     #[test]
-    fn log2_is_near_the_standard_one() {
-        assert!(largest_distance(0.5, 2.0, 500_000, log2, STD_LOG2) <= 2);
-        assert!(largest_distance_over_all(500_000, log2, STD_LOG2) <= 2);
+    fn log2_matches_std() {
+        assert!(max_ulp_error(0.5, 2.0, 500_000, log2, STD_LOG2) <= 2);
+        assert!(max_ulp_error_over_all_floats(500_000, log2, STD_LOG2) <= 2);
     }
 
     #[test]
-    fn exp_is_near_the_standard_one() {
-        assert!(largest_distance(-745.0, 709.0, 400_000, exp, STD_EXP) <= 2);
-        assert!(largest_distance(-20.0, 20.0, 400_000, exp, STD_EXP) <= 2);
-        assert!(largest_distance(-0.5, 0.5, 200_000, exp, STD_EXP) <= 2);
+    fn exp_matches_std() {
+        assert!(max_ulp_error(-745.0, 709.0, 400_000, exp, STD_EXP) <= 2);
+        assert!(max_ulp_error(-20.0, 20.0, 400_000, exp, STD_EXP) <= 2);
+        assert!(max_ulp_error(-0.5, 0.5, 200_000, exp, STD_EXP) <= 2);
     }
 
-    /// The next float away from zero.
-    fn beyond(x: f64) -> f64 {
+    /// Returns the next float away from zero.
+    fn next_away_from_zero(x: f64) -> f64 {
         f64::from_bits(x.to_bits() + 1)
     }
 
@@ -298,9 +309,9 @@ mod tests {
         assert_eq!(exp(f64::INFINITY), f64::INFINITY);
         assert!(exp(f64::NAN).is_nan());
         assert!(exp(EXP_OVERFLOW).is_finite());
-        assert_eq!(exp(beyond(EXP_OVERFLOW)), f64::INFINITY);
+        assert_eq!(exp(next_away_from_zero(EXP_OVERFLOW)), f64::INFINITY);
         assert!(exp(EXP_UNDERFLOW) > 0.0);
-        assert_eq!(exp(beyond(EXP_UNDERFLOW)), 0.0);
+        assert_eq!(exp(next_away_from_zero(EXP_UNDERFLOW)), 0.0);
     }
 
     #[test]
@@ -331,9 +342,9 @@ mod tests {
         }
     }
 
-    /// Published vectors: the bits of ln x, log2 x and exp x. Each is within 0.75 ULP of the truth.
+    /// Reference vectors: the bits of ln x, log2 x and exp x. Each is within 0.75 ULP of the exact value.
     #[test]
-    fn vectors() {
+    fn matches_reference_vectors() {
         for (x, ln_bits, log2_bits, exp_bits) in [
             (
                 1e-300,

@@ -1,61 +1,61 @@
-//! The keyed draw: a counter-based mix of (key, who, ordinal, lane), no state anywhere.
+//! Keyed draws: a stateless, counter-based random function of (key, entity, ordinal, lane).
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use super::Probability;
 
-/// What a draw is for. The numbers are frozen: append only, never reuse one.
+/// The purpose of a random draw. The discriminants are frozen: only append new ones, and never reuse one.
 #[repr(u32)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Purpose {
-    /// Is this copy of a message lost?
+    /// Message loss.
     Loss = 1,
-    /// Is this message delivered a second time?
+    /// Message duplication.
     Duplicate = 2,
-    /// How long does this copy travel?
+    /// Message delay.
     Delay = 3,
-    /// A protocol's own `pick` or `chance`.
+    /// A protocol's calls to `pick`, `draw` and `chance`.
     Choice = 4,
-    /// When and where a fault strikes.
+    /// The timing and location of faults.
     Fault = 5,
-    /// What clients ask for, and when.
+    /// The content and timing of client requests.
     Workload = 6,
-    /// Who is chosen: targets of a fault, members of a group.
+    /// Node selection, such as the targets of a fault or the members of a group.
     Selection = 7,
-    /// Drift and offset of a node's clock.
+    /// Clock drift and offset.
     Clock = 8,
-    /// Is this copy corrupted, and where?
+    /// Message corruption, including the position of the corrupted bit.
     Corrupt = 9,
-    /// Edges of a generated overlay.
+    /// The edges of a generated overlay.
     Topology = 10,
-    /// Does a link pass from a good to a bad state, or back?
+    /// Transitions between the good and bad states of a link with burst loss.
     Burst = 11,
-    /// Does a process omit to send or to receive this copy?
+    /// Send and receive omissions.
     Omission = 12,
-    /// How long does a slow process work on this event, a slow disk on this write?
+    /// The processing time of a slow node or a slow disk.
     Processing = 13,
-    /// What becomes of a write to a bad disk?
+    /// The outcome of a write to a faulty disk.
     Storage = 14,
-    /// What a Byzantine process does.
+    /// The choices of a Byzantine node.
     Adversary = 15,
-    /// The secrets of authenticated links.
+    /// The secret keys of authenticated links.
     LinkKey = 16,
 }
 
-/// The key of one purpose: 128 bits expanded from the seed.
+/// A 128-bit key for the random draws of one purpose, derived from the seed.
 ///
-/// ChaCha with 8 rounds, 64-bit block counter 0, the seed in little-endian order in the first 8 of
-/// the 32 key bytes and zeros in the rest, and the purpose's number as the 64-bit stream (nonce).
-/// The first 16 bytes of the key stream are two little-endian words, `k0` and `k1`.
+/// The key is derived with ChaCha8, starting at 64-bit block counter 0. The 32-byte ChaCha key is the little-endian
+/// seed padded with zeros, and the 64-bit stream ID (nonce) is the purpose's discriminant. The first 16 bytes of the
+/// keystream form the little-endian words `k0` and `k1`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Key {
+pub struct DrawKey {
     k0: u64,
     k1: u64,
 }
 
-impl Key {
-    /// The key of `purpose` in the runs with this `seed`. Some tens of nanoseconds: make it once.
+impl DrawKey {
+    /// Derives the key for `purpose` from `seed`. This takes tens of nanoseconds, so reuse the result.
     pub fn new(seed: u64, purpose: Purpose) -> Self {
         let mut bytes = [0; 32];
         bytes[..8].copy_from_slice(&seed.to_le_bytes());
@@ -67,35 +67,35 @@ impl Key {
         }
     }
 
-    /// All draws of the event number `ordinal` of `who`, for instance one (group) send of one node.
+    /// Returns the draws for event number `ordinal` of `entity`, such as one group send by one node.
     ///
-    /// With `⊕` for exclusive or, `≪` for rotation and all arithmetic modulo 2⁶⁴:
+    /// In the formulas, `⊕` is XOR, `≪` is left rotation, and all arithmetic is modulo 2⁶⁴:
     ///
     /// ```text
     /// G      = 0x9E3779B97F4A7C15                                     (2⁶⁴ / golden ratio, odd)
     /// mix(x) = y ⊕ (y >> 31), where y = (x₂ ⊕ (x₂ >> 27)) · 0x94D049BB133111EB
     ///                               x₂ = (x ⊕ (x >> 30)) · 0xBF58476D1CE4E5B9
-    /// w      = mix(k0 + G·who)
+    /// w      = mix(k0 + G·entity)
     /// a      = mix((w ⊕ k1) + G·ordinal)
     /// b      = w ⊕ (a ≪ 32)
     /// ```
     ///
-    /// `mix` is the finaliser of SplitMix64 (Steele, Lea, Flood 2014; variant 13 of Stafford 2011).
-    /// `who` can be told from `w`, and `ordinal` from `w` and `a`: under one key no two pairs
-    /// (who, ordinal) ever share their state `(a, b)`.
+    /// `mix` is the SplitMix64 finalizer (Steele, Lea and Flood 2014; variant 13 of Stafford 2011). `w` determines
+    /// `entity`, and `w` and `a` determine `ordinal`. Under one key, distinct (entity, ordinal) pairs therefore never
+    /// have the same state `(a, b)`.
     #[inline]
-    pub fn at(&self, who: u64, ordinal: u64) -> Draws {
-        let w = mix(self.k0.wrapping_add(GOLDEN.wrapping_mul(who)));
+    pub fn at(&self, entity: u64, ordinal: u64) -> Draws {
+        let w = mix(self.k0.wrapping_add(GOLDEN.wrapping_mul(entity)));
         let a = mix((w ^ self.k1).wrapping_add(GOLDEN.wrapping_mul(ordinal)));
         let b = w ^ a.rotate_left(32);
         Draws { a, b }
     }
 }
 
-/// The draws of one (key, who, ordinal): a value to copy, with 2³² lanes of independent draws.
+/// The random draws for one (key, entity, ordinal), organized into 2³² independent lanes.
 ///
-/// Give every question that is asked about one event a lane of its own (in a group send: the
-/// receiver). Asking twice with one lane gives the same answer twice.
+/// Use a separate lane for each random decision about an event, such as one lane per receiver of a group send. The same
+/// lane always returns the same value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Draws {
     a: u64,
@@ -103,7 +103,7 @@ pub struct Draws {
 }
 
 impl Draws {
-    /// 64 uniform bits. With `a`, `b`, `G` of [`Key::at`] and `c = lane`:
+    /// Returns 64 uniformly random bits. With `a`, `b` and `G` as in [`DrawKey::at`], and `c = lane`:
     ///
     /// ```text
     /// x    = a + G·c
@@ -113,23 +113,23 @@ impl Draws {
     /// word = x ⊕ (x >> 31)
     /// ```
     ///
-    /// which is `mix(a + G·c)`, with `b` as a second key between its two multiplications.
+    /// This is `mix(a + G·c)` with `b` mixed in as a second key between the two multiplications.
     #[inline]
     pub fn word(self, lane: u32) -> u64 {
         self.at_counter(u64::from(lane))
     }
 
-    /// A uniform integer in `0..n`, without bias. One draw, and a multiplication.
+    /// Returns an unbiased uniform integer in `0..n`. This usually costs one draw and one multiplication.
     ///
-    /// The high half of the 128-bit product `word · n` (Lemire 2019, "Fast random integer generation
-    /// in an interval"). A word is rejected when the low half is under `(2⁶⁴ - n) mod n`. Try
-    /// number `t` (0, 1, …) takes the word of `c = lane + t·2³²`: no lane shares a word with another.
+    /// The result is the high half of the 128-bit product `word · n` (Lemire 2019, "Fast Random Integer Generation in
+    /// an Interval"). A word is rejected if the low half is less than `(2⁶⁴ - n) mod n`. Attempt `t` (0, 1, …) uses the
+    /// counter `c = lane + t·2³²`, so lanes never share a word.
     ///
     /// # Panics
-    /// If `n` is 0.
+    /// Panics if `n` is 0.
     #[inline]
     pub fn below(self, lane: u32, n: u64) -> u64 {
-        assert!(n >= 1, "below(0): there is no integer to draw");
+        assert!(n >= 1, "below(0): cannot sample from an empty range");
         let mut counter = u64::from(lane);
         let (mut high, mut low) = wide_product(self.at_counter(counter), n);
         if low < n {
@@ -142,15 +142,15 @@ impl Draws {
         high
     }
 
-    /// True with probability `p`: exactly `word < threshold`, see [`Probability`].
+    /// Returns `true` with probability `p`, by testing `word < threshold`. See [`Probability`].
     #[inline]
     pub fn chance(self, lane: u32, p: Probability) -> bool {
-        p.admits(self.word(lane))
+        p.occurs_for(self.word(lane))
     }
 
-    /// A uniform real in the open interval (0, 1): `(⌊word / 2¹²⌋ + ½) / 2⁵²`, without any rounding.
+    /// Returns a uniform float in the open interval (0, 1), computed exactly as `(⌊word / 2¹²⌋ + ½) / 2⁵²`.
     ///
-    /// From 2⁻⁵³ to 1 - 2⁻⁵³, and symmetric: `1 - unit` is as likely, and exact too.
+    /// The values range from 2⁻⁵³ to 1 - 2⁻⁵³. They are symmetric: `1 - unit` is exact and equally likely.
     #[inline]
     pub fn unit(self, lane: u32) -> f64 {
         ((self.word(lane) >> 12) as f64 + 0.5) * UNIT_STEP
@@ -170,7 +170,7 @@ const GOLDEN: u64 = 0x9E37_79B9_7F4A_7C15;
 const MIX_1: u64 = 0xBF58_476D_1CE4_E5B9;
 const MIX_2: u64 = 0x94D0_49BB_1331_11EB;
 
-/// 2⁻⁵², the distance of two neighbours of [`Draws::unit`].
+/// The spacing between adjacent values of [`Draws::unit`], 2⁻⁵².
 const UNIT_STEP: f64 = f64::EPSILON;
 /// The smallest value of [`Draws::unit`], 2⁻⁵³.
 pub(super) const UNIT_MIN: f64 = UNIT_STEP / 2.0;
@@ -184,11 +184,11 @@ fn mix(x: u64) -> u64 {
     x ^ (x >> 31)
 }
 
-/// The high and the low half of `a · b`.
+/// Returns the high and low halves of `a · b`.
 #[inline]
 #[expect(
     clippy::cast_possible_truncation,
-    reason = "taking the two halves of 128 bits"
+    reason = "splits a 128-bit product into its two halves"
 )]
 pub(super) fn wide_product(a: u64, b: u64) -> (u64, u64) {
     let product = u128::from(a) * u128::from(b);
@@ -210,9 +210,9 @@ mod tests {
         assert_eq!(numbers, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
     }
 
-    /// Published vectors: seed, purpose, `k0`, `k1`.
+    /// Reference vectors: seed, purpose, `k0`, `k1`.
     #[test]
-    fn keys() {
+    fn keys_match_reference_vectors() {
         use Purpose::{Delay, Loss, Topology};
         for (seed, purpose, k0, k1) in [
             (0, Loss, 0xCA06_8379_B34B_8F2B, 0xD14E_8D4F_7CD4_3051),
@@ -230,18 +230,18 @@ mod tests {
             ),
         ] {
             assert_eq!(
-                Key::new(seed, purpose),
-                Key { k0, k1 },
+                DrawKey::new(seed, purpose),
+                DrawKey { k0, k1 },
                 "{seed} {purpose:?}"
             );
         }
     }
 
-    /// Published vectors under seed 42, purpose `Delay`: who, ordinal, lane, word.
+    /// Reference vectors for seed 42 and purpose `Delay`: entity, ordinal, lane, word.
     #[test]
-    fn words() {
-        let key = Key::new(42, Purpose::Delay);
-        for (who, ordinal, lane, word) in [
+    fn words_match_reference_vectors() {
+        let key = DrawKey::new(42, Purpose::Delay);
+        for (entity, ordinal, lane, word) in [
             (0, 0, 0, 0x2DBD_A58A_7024_152E),
             (0, 0, 1, 0x0C36_7ECB_F87A_0366),
             (0, 1, 0, 0x8353_AA17_114A_9DD6),
@@ -251,17 +251,17 @@ mod tests {
             (u64::MAX, u64::MAX, u32::MAX, 0x5C1C_6030_ED4A_DB0F),
         ] {
             assert_eq!(
-                key.at(who, ordinal).word(lane),
+                key.at(entity, ordinal).word(lane),
                 word,
-                "{who} {ordinal} {lane}"
+                "{entity} {ordinal} {lane}"
             );
         }
     }
 
-    /// Published vectors for lanes 0 to 3 of who 7, ordinal 1000; the second row has rejections.
+    /// Reference vectors for entity 7, ordinal 1000 and lanes 0 to 3. The `3 << 62` case includes rejected words.
     #[test]
-    fn below_and_unit() {
-        let draws = Key::new(42, Purpose::Delay).at(7, 1000);
+    fn below_and_unit_match_reference_vectors() {
+        let draws = DrawKey::new(42, Purpose::Delay).at(7, 1000);
         let below = |n| [0, 1, 2, 3].map(|lane| draws.below(lane, n));
         assert_eq!(below(1), [0, 0, 0, 0]);
         assert_eq!(below(6), [4, 2, 1, 1]);
@@ -283,8 +283,8 @@ mod tests {
     }
 
     #[test]
-    fn a_rejected_word_goes_on_in_a_lane_of_its_own() {
-        let draws = Key::new(42, Purpose::Delay).at(7, 1000);
+    fn rejected_word_is_redrawn_in_the_same_lane() {
+        let draws = DrawKey::new(42, Purpose::Delay).at(7, 1000);
         let n = 3 << 62;
         let retried = wide_product(draws.at_counter(1 << 32 | 1), n).0;
         assert_eq!(draws.below(1, n), retried);
@@ -293,7 +293,7 @@ mod tests {
 
     #[test]
     fn below_has_no_bias() {
-        let key = Key::new(3, Purpose::Choice);
+        let key = DrawKey::new(3, Purpose::Choice);
         for n in [2_u32, 3, 6, 7, 10, 100, 997] {
             let mut counts = vec![0; usize::try_from(n).unwrap()];
             for i in 0..50 * n.max(400) {
@@ -303,7 +303,7 @@ mod tests {
             let deviation = chi_square_deviation(&counts);
             assert!(deviation < 4.0, "{n}: {deviation}");
         }
-        // Without rejection, one remainder of three would come twice as often as the others.
+        // Without rejection, one residue modulo 3 would occur twice as often as the others.
         let mut counts = [0; 3];
         for i in 0..30_000 {
             let drawn = key.at(8, i).below(0, 3 << 62);
@@ -314,8 +314,8 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "below(0)")]
-    fn below_zero_is_refused() {
-        Key::new(0, Purpose::Choice).at(0, 0).below(0, 0);
+    fn below_zero_panics() {
+        DrawKey::new(0, Purpose::Choice).at(0, 0).below(0, 0);
     }
 
     #[test]
@@ -328,8 +328,8 @@ mod tests {
     }
 
     #[test]
-    fn chance_is_as_often_as_asked() {
-        let key = Key::new(5, Purpose::Loss);
+    fn chance_matches_its_probability() {
+        let key = DrawKey::new(5, Purpose::Loss);
         let p = Probability::parse("0.1").unwrap();
         let hits = (0..40_000).filter(|&i| key.at(1, i).chance(0, p)).count();
         assert!(hits.abs_diff(4_000) < 240, "{hits}");

@@ -1,27 +1,47 @@
-//! Randomness that stays put: every draw is a pure function of (seed, purpose, who, ordinal, lane).
+//! Counter-based randomness: every draw is a pure function of (seed, purpose, entity, ordinal, lane).
 //!
-//! No generator is stepped, so nothing that is added to or removed from a run moves any other draw.
+//! There is no shared generator state, so adding or removing a draw for one purpose or entity does not change the
+//! others. The *entity* is usually a node, the *ordinal* counts that entity's events, and the *lane* separates the
+//! decisions about one event.
 //!
 //! ```text
-//! seed ──ChaCha8──▶ Key (one per purpose) ──at(who, ordinal)──▶ Draws ──word(lane)──▶ u64
-//!                                                                 └─ below, chance, unit, Sampler
+//! seed ──ChaCha8──▶ DrawKey (one per purpose) ──at(entity, ordinal)──▶ Draws ──word(lane)──▶ u64
+//!                                                                        └─ below, chance, unit, Sampler
 //! ```
 //!
-//! [`Key`] and [`Draws`] say the formula, [`Probability`] is an exact threshold, [`Delay`] the law of
-//! a message's delay. [`detmath`] has the only logarithm and exponential that may touch a trace.
-//! All of it is part of the model: changing one bit of one draw is a bump of `model_version`.
+//! [`DrawKey`] and [`Draws`] define the random function. [`Probability`] is an exact threshold, and [`Delay`] is a
+//! distribution of durations. [`detmath`] provides the only logarithm and exponential functions that may influence a
+//! trace.
+//!
+//! This module is part of the simulation model. Changing any bit of any draw requires a new `MODEL_VERSION`.
+//!
+//! # Examples
+//!
+//! ```
+//! use sim_core::kernel::random::{Delay, DrawKey, Probability, Purpose};
+//! use sim_core::kernel::time::SimDuration;
+//!
+//! // The same inputs always give the same value.
+//! let draws = DrawKey::new(42, Purpose::Delay).at(7, 1000);
+//! assert_eq!(draws.below(0, 6), draws.below(0, 6));
+//! assert!(draws.chance(1, Probability::ALWAYS));
+//!
+//! let (min, max) = (SimDuration::from_millis(1), SimDuration::from_millis(10));
+//! let sampler = Delay::Uniform { min, max }.sampler().unwrap();
+//! assert!((min..=max).contains(&sampler.sample(draws, 2)));
+//! ```
 
 mod delay;
+mod delay_filter;
 pub mod detmath;
 mod keyed;
 mod normal;
 mod probability;
 #[cfg(test)]
 mod statistics;
-mod within;
 
 pub use delay::{Delay, DelayError, Sampler};
-pub use keyed::{Draws, Key, Purpose};
+pub use delay_filter::DelayFilter;
+pub use keyed::{DrawKey, Draws, Purpose};
 pub use normal::normal_quantile;
 pub use probability::{Probability, ProbabilityError};
-pub use within::Within;

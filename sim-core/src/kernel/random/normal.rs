@@ -1,33 +1,33 @@
-//! The quantile function of the standard normal law.
+//! The quantile function of the standard normal distribution.
 
 use super::detmath::ln;
 
-/// The `z` with Φ(z) = `p`, for `p` in the open interval (0, 1), within about 10⁻¹⁵ relative error.
+/// Returns the `z` for which Φ(z) = `p`, with a relative error of about 10⁻¹⁵.
 ///
-/// Algorithm AS 241, routine PPND16: M. J. Wichura, "The Percentage Points of the Normal
-/// Distribution", Applied Statistics 37(3), 1988, pp. 477–484. Three ratios of polynomials, and in the
-/// tails a logarithm and a square root.
+/// This is algorithm AS 241, routine PPND16, from M. J. Wichura, "The Percentage Points of the Normal Distribution",
+/// Applied Statistics 37(3), 1988, pp. 477–484. It uses three rational approximations, plus a logarithm and a square
+/// root in the tails.
 ///
 /// # Panics
-/// If `p` is not in (0, 1).
+/// Panics if `p` is not in the open interval (0, 1).
 pub fn normal_quantile(p: f64) -> f64 {
-    assert!(p > 0.0 && p < 1.0, "the quantile of {p}");
+    assert!(p > 0.0 && p < 1.0, "p must be in (0, 1), but is {p}");
     let q = p - 0.5;
     if (-0.425..=0.425).contains(&q) {
         let r = 0.180_625 - q * q;
-        return q * polynomial(r, &CENTRE_ABOVE) / polynomial(r, &CENTRE_BELOW);
+        return q * polynomial(r, &CENTER_NUMERATOR) / polynomial(r, &CENTER_DENOMINATOR);
     }
     let tail = if q < 0.0 { p } else { 1.0 - p };
     let r = (-ln(tail)).sqrt();
     let distance = if r <= 5.0 {
-        polynomial(r - 1.6, &TAIL_ABOVE) / polynomial(r - 1.6, &TAIL_BELOW)
+        polynomial(r - 1.6, &TAIL_NUMERATOR) / polynomial(r - 1.6, &TAIL_DENOMINATOR)
     } else {
-        polynomial(r - 5.0, &FAR_ABOVE) / polynomial(r - 5.0, &FAR_BELOW)
+        polynomial(r - 5.0, &FAR_TAIL_NUMERATOR) / polynomial(r - 5.0, &FAR_TAIL_DENOMINATOR)
     };
     if q < 0.0 { -distance } else { distance }
 }
 
-/// Horner's rule, the coefficient of the highest power last.
+/// Evaluates a polynomial by Horner's rule. The coefficients are in ascending order.
 #[inline]
 fn polynomial(x: f64, coefficients: &[f64; 8]) -> f64 {
     let mut sum = 0.0;
@@ -37,9 +37,9 @@ fn polynomial(x: f64, coefficients: &[f64; 8]) -> f64 {
     sum
 }
 
-/// a₀ … a₇ of the paper, above the fraction bar where |p - ½| ≤ 0.425.
+/// The numerator for the central region |p - ½| ≤ 0.425: a₀ … a₇ in the paper.
 #[expect(clippy::excessive_precision, reason = "digits as published")]
-const CENTRE_ABOVE: [f64; 8] = [
+const CENTER_NUMERATOR: [f64; 8] = [
     3.3871328727963666080e+0,
     1.3314166789178437745e+2,
     1.9715909503065514427e+3,
@@ -50,9 +50,9 @@ const CENTRE_ABOVE: [f64; 8] = [
     2.5090809287301226727e+3,
 ];
 
-/// 1, b₁ … b₇, under it.
+/// The denominator for the central region: 1, b₁ … b₇.
 #[expect(clippy::excessive_precision, reason = "digits as published")]
-const CENTRE_BELOW: [f64; 8] = [
+const CENTER_DENOMINATOR: [f64; 8] = [
     1.0,
     4.2313330701600911252e+1,
     6.8718700749205790830e+2,
@@ -63,9 +63,9 @@ const CENTRE_BELOW: [f64; 8] = [
     5.2264952788528545610e+3,
 ];
 
-/// c₀ … c₇: the tails, down to e⁻²⁵.
+/// The numerator for tail probabilities down to e⁻²⁵: c₀ … c₇.
 #[expect(clippy::excessive_precision, reason = "digits as published")]
-const TAIL_ABOVE: [f64; 8] = [
+const TAIL_NUMERATOR: [f64; 8] = [
     1.42343711074968357734e+0,
     4.63033784615654529590e+0,
     5.76949722146069140550e+0,
@@ -76,9 +76,9 @@ const TAIL_ABOVE: [f64; 8] = [
     7.74545014278341407640e-4,
 ];
 
-/// 1, d₁ … d₇.
+/// The denominator for tail probabilities down to e⁻²⁵: 1, d₁ … d₇.
 #[expect(clippy::excessive_precision, reason = "digits as published")]
-const TAIL_BELOW: [f64; 8] = [
+const TAIL_DENOMINATOR: [f64; 8] = [
     1.0,
     2.05319162663775882187e+0,
     1.67638483018380384940e+0,
@@ -89,9 +89,9 @@ const TAIL_BELOW: [f64; 8] = [
     1.05075007164441684324e-9,
 ];
 
-/// e₀ … e₇: further out.
+/// The numerator for the far tails: e₀ … e₇.
 #[expect(clippy::excessive_precision, reason = "digits as published")]
-const FAR_ABOVE: [f64; 8] = [
+const FAR_TAIL_NUMERATOR: [f64; 8] = [
     6.65790464350110377720e+0,
     5.46378491116411436990e+0,
     1.78482653991729133580e+0,
@@ -102,9 +102,9 @@ const FAR_ABOVE: [f64; 8] = [
     2.01033439929228813265e-7,
 ];
 
-/// 1, f₁ … f₇.
+/// The denominator for the far tails: 1, f₁ … f₇.
 #[expect(clippy::excessive_precision, reason = "digits as published")]
-const FAR_BELOW: [f64; 8] = [
+const FAR_TAIL_DENOMINATOR: [f64; 8] = [
     1.0,
     5.99832206555887937690e-1,
     1.36929880922735805310e-1,
@@ -119,9 +119,9 @@ const FAR_BELOW: [f64; 8] = [
 mod tests {
     use super::*;
 
-    /// True values to 17 digits, in all three branches.
+    /// Reference values to 17 digits, covering all three regions.
     #[test]
-    fn true_values() {
+    fn matches_reference_values() {
         for (p, z) in [
             (1e-300, -37.0470962993612),
             (1e-20, -9.262340089798407),
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn odd_and_rising() {
+    fn is_antisymmetric_and_increasing() {
         let mut last = f64::NEG_INFINITY;
         for i in 1..4096 {
             let p = f64::from(i) / 4096.0;
@@ -154,8 +154,8 @@ mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "the quantile of 1")]
-    fn one_is_refused() {
+    #[should_panic(expected = "p must be in (0, 1), but is 1")]
+    fn panics_at_one() {
         normal_quantile(1.0);
     }
 }

@@ -1,49 +1,51 @@
-//! A probability as an exact threshold on 64 uniform bits.
+//! Fixed-point probabilities, represented as thresholds on a uniform 64-bit word.
 
 use core::fmt;
 use core::str::FromStr;
 
-/// A probability in steps of 2⁻⁶⁴, read exactly from decimal text; no float compares it to anything.
+/// A probability in steps of 2⁻⁶⁴. Parsing and sampling use no floating-point arithmetic.
 ///
-/// Its threshold `t` is 0 for [`NEVER`](Self::NEVER), 2⁶⁴ - 1 for [`ALWAYS`](Self::ALWAYS), and else
-/// `p · 2⁶⁴` rounded to the nearest integer (halves up) and kept in `1 ..= 2⁶⁴ - 2`: what can happen
-/// never becomes impossible by rounding, nor certain. An event happens when a uniform `word < t`, or
-/// always.
+/// The threshold `t` is 0 for [`NEVER`](Self::NEVER) and 2⁶⁴ - 1 for [`ALWAYS`](Self::ALWAYS). Any other probability
+/// has the threshold `p · 2⁶⁴`, rounded half up and clamped to `1 ..= 2⁶⁴ - 2`, so rounding never makes an event
+/// impossible or certain. An event occurs if a uniform word is less than `t`, or if the probability is `ALWAYS`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Probability {
     threshold: u64,
 }
 
-/// Why something is no probability.
+/// An error from parsing or constructing a probability.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProbabilityError {
-    /// Not a decimal number such as `0.25`, `1` or `1e-3`: it goes wrong at this byte, from 0.
+    /// The string is not a decimal number such as `0.25`, `1` or `1e-3`.
     Syntax {
-        /// Offset in bytes; the length of the text when something is missing at its end.
+        /// The byte offset of the error. It equals the string length if the input ends too early.
         offset_bytes: usize,
     },
-    /// A number, but below zero or above one. Negative zero in text counts as below.
+    /// The number is less than 0 or greater than 1. The string `-0` also counts as out of range.
     Range,
-    /// NaN.
+    /// The value is NaN.
     NotANumber,
-    /// A ratio with denominator 0.
+    /// The denominator of a ratio is 0.
     ZeroDenominator,
 }
 
 impl Probability {
-    /// The probability of the impossible, 0.
+    /// Probability 0.
     pub const NEVER: Self = Self { threshold: 0 };
-    /// The probability of the certain, 1.
+    /// Probability 1.
     pub const ALWAYS: Self = Self {
         threshold: u64::MAX,
     };
 
-    /// Reads a decimal number from 0 to 1: digits, then perhaps a point and digits, then perhaps `e`
-    /// or `E` and a signed integer. No spaces, no percent sign, no `.5` and no `5.`. The text may
-    /// have any length: all its digits count.
+    /// Parses a decimal number from 0 to 1.
+    ///
+    /// The syntax is one or more digits, an optional fraction, and an optional exponent (`e` or `E` and a signed
+    /// integer). Spaces, percent signs, `.5` and `5.` are not accepted. The string can have any length, and all digits
+    /// are significant.
     ///
     /// # Errors
-    /// [`ProbabilityError::Syntax`] or [`ProbabilityError::Range`].
+    /// Returns [`ProbabilityError::Syntax`] for a malformed number, or [`ProbabilityError::Range`] for one outside 0 to
+    /// 1.
     pub fn parse(text: &str) -> Result<Self, ProbabilityError> {
         let bytes = text.as_bytes();
         let negative = bytes.first() == Some(&b'-');
@@ -54,10 +56,10 @@ impl Probability {
         decimal.to_probability()
     }
 
-    /// `num / den`, rounded as the type says.
+    /// Returns `num / den`, rounded as described for [`Probability`].
     ///
     /// # Errors
-    /// [`ProbabilityError::ZeroDenominator`] if `den` is 0, [`ProbabilityError::Range`] if `num > den`.
+    /// Returns [`ProbabilityError::ZeroDenominator`] if `den` is 0, or [`ProbabilityError::Range`] if `num > den`.
     pub fn ratio(num: u64, den: u64) -> Result<Self, ProbabilityError> {
         if den == 0 {
             return Err(ProbabilityError::ZeroDenominator);
@@ -66,16 +68,16 @@ impl Probability {
             return Self::one_or_range(num == den);
         }
         let quotient = ((u128::from(num) << 64) + u128::from(den / 2)) / u128::from(den);
-        Ok(Self::between(quotient, num == 0))
+        Ok(Self::from_rounded(quotient, num == 0))
     }
 
-    /// The exact value of a float, for the result of an expression; rounded as the type says.
+    /// Converts a float, such as the result of an expression, rounding as described for [`Probability`].
     ///
-    /// A float is seldom the decimal it was written as: `from_f64(0.1)` is 102 steps above
-    /// `parse("0.1")`. Parse what is written in a scenario.
+    /// Most decimals have no exact float: `from_f64(0.1)` is 102 steps above `parse("0.1")`. Use [`parse`](Self::parse)
+    /// for literals in a scenario.
     ///
     /// # Errors
-    /// [`ProbabilityError::NotANumber`] or [`ProbabilityError::Range`].
+    /// Returns [`ProbabilityError::NotANumber`] for NaN, or [`ProbabilityError::Range`] for a value outside 0 to 1.
     pub fn from_f64(p: f64) -> Result<Self, ProbabilityError> {
         if p.is_nan() {
             return Err(ProbabilityError::NotANumber);
@@ -84,44 +86,44 @@ impl Probability {
             return Self::one_or_range(p == 1.0);
         }
         if p < TWO_MINUS_65 {
-            return Ok(Self::between(0, p == 0.0));
+            return Ok(Self::from_rounded(0, p == 0.0));
         }
         // p = m · 2^(exponent - 1075), and p is normal here: p · 2⁶⁴ = m · 2^(exponent - 1011).
         let bits = p.to_bits();
         let exponent = (bits >> 52) & 0x7FF;
         let m = u128::from((bits & ((1 << 52) - 1)) | (1 << 52));
-        // One more binary digit than wanted, for rounding.
+        // Keep one extra bit for rounding.
         let doubled = if exponent >= 1010 {
             m << (exponent - 1010)
         } else {
             m >> (1010 - exponent)
         };
-        Ok(Self::between((doubled + 1) >> 1, false))
+        Ok(Self::from_rounded((doubled + 1) >> 1, false))
     }
 
-    /// The probability with this threshold, see the type. Any number is one.
+    /// Creates a probability from its raw threshold. Every `u64` is valid.
     pub const fn from_threshold(threshold: u64) -> Self {
         Self { threshold }
     }
 
-    /// The threshold, for a canonical encoding.
+    /// Returns the raw threshold, which is suitable for a canonical encoding.
     pub const fn threshold(self) -> u64 {
         self.threshold
     }
 
-    /// Is it zero? No draw is needed then.
+    /// Returns whether the probability is 0, in which case no draw is needed.
     pub const fn is_never(self) -> bool {
         self.threshold == 0
     }
 
-    /// Is it one? No draw is needed then.
+    /// Returns whether the probability is 1, in which case no draw is needed.
     pub const fn is_always(self) -> bool {
         self.threshold == u64::MAX
     }
 
-    /// Does the event happen when the uniform `word` is drawn?
+    /// Returns whether the event occurs for the uniformly random `word`.
     #[inline]
-    pub(super) const fn admits(self, word: u64) -> bool {
+    pub(super) const fn occurs_for(self, word: u64) -> bool {
         word < self.threshold || self.is_always()
     }
 
@@ -133,8 +135,9 @@ impl Probability {
         }
     }
 
-    /// Of a number of steps that was rounded from a value below one.
-    fn between(steps: u128, zero: bool) -> Self {
+    /// Creates a probability from a value below 1 that was rounded to `steps`. `zero` indicates that the exact value
+    /// was 0.
+    fn from_rounded(steps: u128, zero: bool) -> Self {
         if zero {
             return Self::NEVER;
         }
@@ -153,8 +156,8 @@ impl FromStr for Probability {
     }
 }
 
-/// Plain decimal notation with as few digits as parse back to the same threshold (at most 20 after
-/// the point), and of these the nearest.
+/// Formats the shortest decimal that parses back to the same threshold, with at most 20 decimals. If there are several,
+/// uses the nearest.
 impl fmt::Display for Probability {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.is_never() {
@@ -163,7 +166,8 @@ impl fmt::Display for Probability {
         if self.is_always() {
             return f.write_str("1");
         }
-        // After n digits, `rest` steps of 10⁻ⁿ remain; `digits` holds their integer, under 10²⁰.
+        // After n decimals, `digits` holds them as an integer below 10²⁰, and `rest` is the remainder in steps of 2⁻⁶⁴
+        // · 10⁻ⁿ.
         let mut digits: u128 = 0;
         let mut rest = u128::from(self.threshold);
         let mut power: u128 = 1;
@@ -172,7 +176,7 @@ impl fmt::Display for Probability {
             power *= 10;
             digits = digits * 10 + (rest >> 64);
             rest &= STEPS - 1;
-            // Half a step or nearer comes back: from below also exactly half a step.
+            // A decimal round-trips if it is less than half a step away, or exactly half a step below.
             if rest * 2 <= STEPS && rest * 2 <= power {
                 return write!(f, "0.{digits:0n$}");
             }
@@ -189,11 +193,11 @@ impl fmt::Display for ProbabilityError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Syntax { offset_bytes } => {
-                write!(f, "not a decimal number, at byte {offset_bytes}")
+                write!(f, "invalid decimal number at byte {offset_bytes}")
             }
-            Self::Range => f.write_str("a probability is a number from 0 to 1"),
+            Self::Range => f.write_str("probability must be between 0 and 1"),
             Self::NotANumber => f.write_str("not a number"),
-            Self::ZeroDenominator => f.write_str("the denominator is 0"),
+            Self::ZeroDenominator => f.write_str("denominator must not be 0"),
         }
     }
 }
@@ -204,7 +208,7 @@ const STEPS: u128 = 1 << 64;
 /// Half a step.
 const TWO_MINUS_65: f64 = 1.0 / 36_893_488_147_419_103_232.0;
 
-/// `0.d₁d₂… · 10^exponent`, with `d₁` and the last digit not 0; no digits for zero.
+/// A decimal number `0.d₁d₂… · 10^exponent` whose first and last digits are nonzero. Zero has no digits.
 struct Decimal {
     digits: Vec<u8>,
     exponent: i64,
@@ -216,7 +220,7 @@ impl Decimal {
         let mut point = 0_i64;
         let mut at = start;
         at = take_digits(bytes, at, |digit| {
-            // A leading zero moves nothing.
+            // Skip leading zeros.
             if digit > 0 || !digits.is_empty() {
                 digits.push(digit);
                 point += 1;
@@ -237,7 +241,7 @@ impl Decimal {
             let negative = bytes.get(at) == Some(&b'-');
             at += usize::from(matches!(bytes.get(at), Some(b'+' | b'-')));
             at = take_digits(bytes, at, |digit| {
-                // Far beyond the length of any text, so that the sum below cannot overflow.
+                // The cap exceeds any string length and keeps the sum below from overflowing.
                 exponent = (exponent * 10 + i64::from(digit)).min(1 << 59);
             })?;
             if negative {
@@ -263,9 +267,9 @@ impl Decimal {
         if self.exponent > 0 {
             return Probability::one_or_range(self.exponent == 1 && self.digits == [1]);
         }
-        // Long multiplication by 2⁶⁴ from the last digit: what is carried out in front is the
-        // integer part of the product. Zeros after the point come first of all; 25 are as good as
-        // any larger number of them.
+        // Multiply by 2⁶⁴ digit by digit, starting at the least significant. The final carry is the integer part of
+        // the product. The zeros directly after the decimal point are processed last, and more than 25 of them do not
+        // change the result.
         let zeros = self.exponent.unsigned_abs().min(25);
         let mut first = 0;
         let mut carry: u128 = 0;
@@ -276,11 +280,12 @@ impl Decimal {
             carry = product / 10;
         }
         let half = u128::from(first >= 5);
-        Ok(Probability::between(carry + half, false))
+        Ok(Probability::from_rounded(carry + half, false))
     }
 }
 
-/// Feeds at least one digit, from byte `at` on, to `each`; where they end.
+/// Passes each digit from byte offset `at` onward to `each`, and returns the offset after the last digit. Fails if
+/// there is no digit.
 fn take_digits(
     bytes: &[u8],
     mut at: usize,
@@ -318,7 +323,7 @@ mod tests {
             ("5e-1", 1 << 63),
             ("0.25", 1 << 62),
             ("00.75", 3 << 62),
-            // 2⁶⁴/10 = 1844674407370955161.6: to the nearest.
+            // 2⁶⁴/10 = 1844674407370955161.6 rounds to the nearest integer.
             ("0.1", 1_844_674_407_370_955_162),
             ("1e-1", 1_844_674_407_370_955_162),
             ("0.2", 3_689_348_814_741_910_323),
@@ -332,7 +337,8 @@ mod tests {
             ("1e-30", 1),
             ("1e-99999999999999999999999", 1),
             ("0e99999999999999999999999", 0),
-            // Half a step rounds up; a hair less does not: 2⁻⁶⁵ · 3 in full.
+            // The first value is exactly 3 · 2⁻⁶⁵ (1.5 steps) and rounds up. The second is slightly less and rounds
+            // down.
             (
                 "0.00000000000000000008131516293641283255055896006524562835693359375",
                 2,
@@ -349,7 +355,7 @@ mod tests {
     }
 
     #[test]
-    fn refused_texts() {
+    fn rejects_invalid_strings() {
         for (text, offset_bytes) in [
             ("", 0),
             (".5", 0),
@@ -370,8 +376,8 @@ mod tests {
             ("1_0e-2", 1),
             ("½", 0),
         ] {
-            let refused = Err(ProbabilityError::Syntax { offset_bytes });
-            assert_eq!(Probability::parse(text), refused, "{text}");
+            let expected = Err(ProbabilityError::Syntax { offset_bytes });
+            assert_eq!(Probability::parse(text), expected, "{text}");
         }
         for text in [
             "1.1",
@@ -428,7 +434,7 @@ mod tests {
     }
 
     #[test]
-    fn displayed() {
+    fn displays_shortest_decimal() {
         for text in [
             "0",
             "1",
@@ -452,8 +458,8 @@ mod tests {
         );
     }
 
-    /// Cuts a displayed probability by a digit: neither neighbour may come back.
-    fn shorter_comes_back(text: &str, threshold: u64) -> bool {
+    /// Returns whether a decimal with one digit fewer, rounded up or down, parses to the same threshold.
+    fn shorter_decimal_round_trips(text: &str, threshold: u64) -> bool {
         let Some((_, digits)) = text.split_once('.') else {
             return false;
         };
@@ -479,7 +485,7 @@ mod tests {
             let p = Probability::from_threshold(threshold);
             let text = p.to_string();
             prop_assert_eq!(Probability::parse(&text), Ok(p));
-            prop_assert!(!shorter_comes_back(&text, threshold), "{}", text);
+            prop_assert!(!shorter_decimal_round_trips(&text, threshold), "{}", text);
         }
 
         #[test]
@@ -492,7 +498,7 @@ mod tests {
         fn text_agrees_with_ratio(num in 0..=10_u64.pow(19), places in 0..=19_u32, shift in 0..40_u32) {
             let den = 10_u64.pow(places);
             let num = num % den;
-            // The same number, written with its exponent somewhere else.
+            // The same number, written with a shifted exponent.
             let zeros = "0".repeat(usize::try_from(shift).unwrap());
             let text = format!("0.{zeros}{num:0width$}e{shift}", width = usize::try_from(places).unwrap());
             prop_assert_eq!(Probability::parse(&text), Probability::ratio(num, den));
@@ -507,9 +513,9 @@ mod tests {
         }
 
         #[test]
-        fn any_text_is_judged(text in "[-+0-9.eE ]{0,12}") {
-            let judged = Probability::parse(&text);
-            if let Ok(p) = judged {
+        fn arbitrary_input_never_panics(text in "[-+0-9.eE ]{0,12}") {
+            let parsed = Probability::parse(&text);
+            if let Ok(p) = parsed {
                 let float: f64 = text.parse().unwrap();
                 prop_assert!((0.0..=1.0).contains(&float));
                 prop_assert_eq!(p.is_never(), text.bytes().take_while(|b| !b"eE".contains(b)).all(|b| b"0.".contains(&b)));

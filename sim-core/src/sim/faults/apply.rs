@@ -1,50 +1,52 @@
-//! What a fault does when it begins, and what is undone when it ends.
+//! Applies faults when they begin and reverts them when they end.
 
-use super::fault::{Action, DiskFault, Fault, Lasting, Trigger, newcomers};
+use super::fault::{Action, DiskFault, Fault, FaultDuration, Trigger, late_joiners};
 use super::{Dormant, Phase};
 use crate::kernel::id::NodeId;
 use crate::kernel::time::SimTime;
-use crate::sim::cluster::PlainFact;
+use crate::sim::cluster::ErasedObservation;
 use crate::sim::engine::AnyEngine;
-use crate::sim::journal::EventKind;
-use crate::sim::live::Output;
-use crate::sim::processes::impairment::{Impairments, Omission};
-use crate::sim::schedule::Due;
-use crate::trace::What;
+use crate::sim::event_log::EventKind;
+use crate::sim::processes::fault_state::{NodeFlags, Omission};
+use crate::sim::real_time::Output;
+use crate::sim::schedule::ScheduledEvent;
+use crate::trace::TraceEventKind;
 
 impl AnyEngine<'_> {
-    /// Schedules a phase of a fault. What is planned for after the end would only keep the run waiting.
-    pub(super) fn plan(&mut self, phase: Phase, at: SimTime) {
-        if at.as_nanos() <= self.limits.at.as_nanos() {
-            self.faults.flaps_planned += usize::from(matches!(phase, Phase::Flap(_)));
-            self.schedule.push(at, NodeId(0), Due::Fault(phase.row()));
+    /// Schedules a phase of a fault. Phases after the time limit are skipped, because they would only keep the run from
+    /// becoming quiescent.
+    pub(super) fn schedule_fault_phase(&mut self, phase: Phase, at: SimTime) {
+        if at.as_nanos() <= self.limits.max_time.as_nanos() {
+            self.faults.scheduled_flaps += usize::from(matches!(phase, Phase::Flap(_)));
+            self.scheduler
+                .push(at, NodeId(0), ScheduledEvent::Fault(phase.encode()));
         }
     }
 
-    pub(crate) fn begin_faults_from_the_start(&mut self) {
-        for (node, number) in newcomers(&self.faults.list) {
-            if self.is_here(node) && self.since() == SimTime::ZERO {
+    pub(crate) fn begin_initial_faults(&mut self) {
+        for (node, number) in late_joiners(&self.faults.list) {
+            if self.is_local(node) && self.start_time() == SimTime::ZERO {
                 self.start_absent(node, number);
             }
         }
-        for row in self.faults.places() {
-            let fault = &self.faults.list[row as usize];
-            if fault.trigger == Trigger::Start && self.concerns_us(fault) {
-                self.begin_fault(row, 0);
+        for index in self.faults.indexes() {
+            let fault = &self.faults.list[index as usize];
+            if fault.trigger == Trigger::Start && self.affects_instance(fault) {
+                self.begin_fault(index, 0);
             }
         }
     }
 
-    /// What these faults have waited for has happened in the event `cause`.
+    /// Begins the given faults, which were triggered by the event `cause`.
     pub(crate) fn begin_faults(&mut self, due: Vec<u32>, cause: u64) {
         due.into_iter()
             .for_each(|fault| self.begin_fault(fault, cause));
     }
 
-    /// A phase of a fault is due; what was due before it was so at `last`.
-    pub(crate) fn fault_is_due(&mut self, row: u32, last: SimTime) {
-        let before = self.journal.events();
-        match Phase::of(row) {
+    /// Handles a scheduled phase of a fault. `last` is the time of the previous event.
+    pub(crate) fn on_fault_due(&mut self, index: u32, last: SimTime) {
+        let before = self.event_log.last_event();
+        match Phase::decode(index) {
             Phase::Begin(fault) => {
                 self.begin_fault(fault, 0);
                 let action = &self.faults.list[fault as usize].action;
@@ -52,8 +54,9 @@ impl AnyEngine<'_> {
                     action,
                     Action::Crash { .. } | Action::Leave(_) | Action::Join(_)
                 );
-                if !stops_or_starts || self.journal.events() == before {
-                    self.lull.extend(last, before, self.journal.events());
+                if !stops_or_starts || self.event_log.last_event() == before {
+                    self.idle_period
+                        .extend(last, before, self.event_log.last_event());
                 }
             }
             Phase::End(fault) => {
@@ -62,54 +65,54 @@ impl AnyEngine<'_> {
                     self.faults.list[fault as usize].action,
                     Action::Crash { .. }
                 ) {
-                    self.extend_lull_if_idle(last, before);
+                    self.extend_idle_period(last, before);
                 }
             }
             Phase::Flap(fault) => {
                 self.flap(fault);
-                self.extend_lull_if_idle(last, before);
+                self.extend_idle_period(last, before);
             }
         }
     }
 
     /// Keeps the system idle if the only event since event number `before` is a fault's own announcement.
-    fn extend_lull_if_idle(&mut self, last: SimTime, before: u64) {
-        let after = self.journal.events();
+    fn extend_idle_period(&mut self, last: SimTime, before: u64) {
+        let after = self.event_log.last_event();
         if after <= before + 1 {
-            self.lull.extend(last, before, after);
+            self.idle_period.extend(last, before, after);
         }
     }
 
-    fn begin_fault(&mut self, row: u32, cause: u64) {
+    fn begin_fault(&mut self, index: u32, cause: u64) {
         let Fault {
             number,
             action,
-            lasting,
+            duration: fault_duration,
             trigger,
-        } = self.faults.list[row as usize].clone();
-        let Some(action) = self.faults.aim(row, action) else {
-            return; // Nobody has left the mark yet.
+        } = self.faults.list[index as usize].clone();
+        let Some(action) = self.faults.resolve_target(index, action) else {
+            return; // No node has emitted the mark yet.
         };
-        // In real time it may begin late; it ends when it was to end.
-        let begun = match trigger {
+        // In real-time mode a fault can begin late, but it still ends at its scheduled time.
+        let start = match trigger {
             Trigger::At(at) => SimTime::ZERO.after(at),
-            _ => self.schedule.now(),
+            _ => self.scheduler.now(),
         };
-        let end = match lasting {
-            Lasting::Forever => None,
-            Lasting::Until(at) => Some(SimTime::ZERO.after(at).max(self.schedule.now())),
-            Lasting::For(span) | Lasting::Again(span) => {
-                Some(begun.after(span).max(self.schedule.now()))
+        let end = match fault_duration {
+            FaultDuration::Forever => None,
+            FaultDuration::Until(at) => Some(SimTime::ZERO.after(at).max(self.scheduler.now())),
+            FaultDuration::For(duration) | FaultDuration::Recurring(duration) => {
+                Some(start.after(duration).max(self.scheduler.now()))
             }
         };
-        let until = match (&action, lasting) {
-            // A fault that recurs forever never ends, or no deadline would ever expire.
-            (Action::Leave(_), _) | (_, Lasting::Again(_)) => None,
-            (Action::Join(_), _) => Some(self.schedule.now()),
+        let until = match (&action, fault_duration) {
+            // A fault that recurs forever is given no end time. Otherwise it would keep every deadline from expiring.
+            (Action::Leave(_), _) | (_, FaultDuration::Recurring(_)) => None,
+            (Action::Join(_), _) => Some(self.scheduler.now()),
             _ => end,
         };
         if let Some(until) = until {
-            let blocks = matches!(action, Action::Crash { .. } | Action::Cut { .. });
+            let blocks = matches!(action, Action::Crash { .. } | Action::Partition { .. });
             self.faults
                 .dormant
                 .insert(number, Dormant { until, blocks });
@@ -118,7 +121,7 @@ impl AnyEngine<'_> {
             Action::Crash { node, disk_lost } => {
                 let has_begun = self.crash(node, number, cause);
                 if let Some(at) = end.filter(|_| has_begun) {
-                    self.tell(|| Output::Returns {
+                    self.emit_output(|| Output::Returns {
                         node,
                         at,
                         disk_lost,
@@ -132,40 +135,43 @@ impl AnyEngine<'_> {
                 false
             }
             Action::Join(node) => {
-                self.faults.comes_again = matches!(lasting, Lasting::Again(_));
+                self.faults.recurs = matches!(fault_duration, FaultDuration::Recurring(_));
                 self.join(node, number, cause);
                 false
             }
             action => {
-                self.apply_fault(row, number, action, cause);
+                self.apply_fault(index, number, action, cause);
                 true
             }
         };
         if !has_begun {
             self.faults.dormant.remove(&number);
         } else if let Some(end) = end {
-            self.plan(Phase::End(row), end);
+            self.schedule_fault_phase(Phase::End(index), end);
         }
     }
 
-    /// A fault strikes that finds its victim whatever state it is in.
-    fn apply_fault(&mut self, row: u32, number: u32, action: Action, cause: u64) {
-        let now = self.schedule.now();
+    /// Applies a fault that takes effect whether or not its target is up.
+    fn apply_fault(&mut self, index: u32, number: u32, action: Action, cause: u64) {
+        let now = self.scheduler.now();
         match action {
             Action::Crash { .. } | Action::Leave(_) | Action::Join(_) | Action::Pause(_) => {
-                unreachable!("these depend on whether the process is up")
+                unreachable!("begin_fault handles actions that require a particular node status")
             }
-            Action::Aimed { .. } => unreachable!("it has found its victim"),
+            Action::Targeted { .. } => unreachable!("the target has already been resolved"),
             Action::Slow { node, processing } => {
                 self.processes
-                    .impaired(node)
+                    .fault_state(node)
                     .slow
                     .add((processing, 0), number);
-                self.impair(node, Impairments::SLOW, number, cause);
+                self.record_fault_start(node, NodeFlags::SLOW, number, cause);
             }
             Action::BrownOut { node, permille } => {
-                self.processes.impaired(node).pace.add(permille, number);
-                self.impair(node, Impairments::STRETCHED, number, cause);
+                self.processes
+                    .fault_state(node)
+                    .brownouts
+                    .add(permille, number);
+                self.record_fault_start(node, NodeFlags::BROWNOUT, number, cause);
             }
             Action::Omit {
                 node,
@@ -174,170 +180,182 @@ impl AnyEngine<'_> {
             } => {
                 let omission = Omission { send, receive };
                 self.processes
-                    .impaired(node)
+                    .fault_state(node)
                     .omissions
                     .add(omission, number);
-                self.impair(node, Impairments::OMITS, number, cause);
+                self.record_fault_start(node, NodeFlags::OMITS, number, cause);
             }
-            Action::Turn { node, behaviour } => {
-                self.processes.impaired(node).active |= 1 << behaviour;
-                self.impair(node, Impairments::BYZANTINE, number, cause);
+            Action::Byzantine { node, behavior } => {
+                self.processes.fault_state(node).active_behaviors |= 1 << behavior;
+                self.record_fault_start(node, NodeFlags::BYZANTINE, number, cause);
             }
-            Action::Delay { node, by } => {
-                self.processes.impaired(node).late.add(by, number);
-                self.impair(node, Impairments::SENDS_FALSELY, number, cause);
+            Action::DelaySends { node, by } => {
+                self.processes.fault_state(node).send_delays.add(by, number);
+                self.record_fault_start(node, NodeFlags::BYZANTINE_SENDS, number, cause);
             }
-            Action::Forge { node, sender } => {
-                self.processes.impaired(node).forges.add(sender, number);
-                self.impair(node, Impairments::SENDS_FALSELY, number, cause);
+            Action::ForgeSender { node, sender } => {
+                self.processes
+                    .fault_state(node)
+                    .forged_senders
+                    .add(sender, number);
+                self.record_fault_start(node, NodeFlags::BYZANTINE_SENDS, number, cause);
             }
-            Action::Disk { node, flaw } => {
-                let disk = &mut self.processes.impaired(node).disk;
-                match flaw {
+            Action::Disk { node, kind } => {
+                let disk = &mut self.processes.fault_state(node).disk;
+                match kind {
                     DiskFault::Slow(latency) => disk.latency.add(latency, number),
-                    DiskFault::LosesWrites(count) => disk.loses.add(count, number),
-                    DiskFault::Tears => disk.tears.add((), number),
+                    DiskFault::LosesWrites(count) => disk.lost_writes.add(count, number),
+                    DiskFault::TornWrite => disk.torn_writes.add((), number),
                     DiskFault::Full(capacity) => {
                         disk.full.add(disk.used.saturating_add(capacity), number)
                     }
-                    DiskFault::Fails(p) => disk.fails.add(p, number),
+                    DiskFault::Fails(p) => disk.write_failures.add(p, number),
                 }
-                self.impair(node, Impairments::DISK, number, cause);
+                self.record_fault_start(node, NodeFlags::DISK, number, cause);
             }
-            Action::Skew { node, by } => {
-                let clock = &mut self.processes.impaired(node).clock;
-                clock.ahead = clock.ahead.saturating_add(by);
-                // A draw may have come out at nothing, which nobody can notice.
+            Action::ClockSkew { node, by } => {
+                let clock = &mut self.processes.fault_state(node).clock;
+                clock.offset = clock.offset.saturating_add(by);
+                // A randomly sampled skew can be zero, which has no effect.
                 if by != 0 {
                     clock.skews.push(number);
                 }
-                self.impair(node, Impairments::CLOCK, number, cause);
+                self.record_fault_start(node, NodeFlags::CLOCK, number, cause);
             }
-            Action::Drift { node, ppm } => {
-                let clock = &mut self.processes.impaired(node).clock;
+            Action::ClockDrift { node, ppm } => {
+                let clock = &mut self.processes.fault_state(node).clock;
                 if ppm != 0 {
                     clock.drifts.add(ppm, number);
                 }
-                clock.runs(now);
-                self.impair(node, Impairments::CLOCK, number, cause);
+                clock.update_drift_rate(now);
+                self.record_fault_start(node, NodeFlags::CLOCK, number, cause);
             }
-            Action::Step { node, by } => {
-                let clock = &mut self.processes.impaired(node).clock;
-                clock.ahead = clock.ahead.saturating_add(by);
-                self.impair(node, Impairments::CLOCK, number, cause);
-                self.fire(number, self.journal.events());
+            Action::ClockStep { node, by } => {
+                let clock = &mut self.processes.fault_state(node).clock;
+                clock.offset = clock.offset.saturating_add(by);
+                self.record_fault_start(node, NodeFlags::CLOCK, number, cause);
+                self.fire_fault(number, self.event_log.last_event());
             }
-            Action::Cut { flap, .. } => {
-                self.faults.cuts.push((row, true));
-                self.announce(EventKind::Fault, NodeId::ALL, number, cause);
-                if let Some((closed, _)) = flap {
-                    self.plan(Phase::Flap(row), self.schedule.now().after(closed));
+            Action::Partition { flap, .. } => {
+                self.faults.partitions.push((index, true));
+                self.register_fault_event(EventKind::Fault, NodeId::ALL, number, cause);
+                if let Some((is_blocking, _)) = flap {
+                    self.schedule_fault_phase(
+                        Phase::Flap(index),
+                        self.scheduler.now().after(is_blocking),
+                    );
                 }
             }
         }
     }
 
-    fn end_fault(&mut self, row: u32) {
+    fn end_fault(&mut self, index: u32) {
         let Fault {
             number,
             action,
-            lasting,
+            duration: fault_duration,
             ..
-        } = self.faults.list[row as usize].clone();
-        self.faults.comes_again = matches!(lasting, Lasting::Again(_));
+        } = self.faults.list[index as usize].clone();
+        self.faults.recurs = matches!(fault_duration, FaultDuration::Recurring(_));
         match action {
             Action::Crash { node, disk_lost } => self.recover(node, number, disk_lost),
             Action::Pause(node) => {
-                let event = self.announce(EventKind::Over, node, number, 0);
-                // A crash or a longer pause may have overtaken it.
-                let until = self.processes.impaired(node).paused_until;
-                if self.processes.is_up(node) && until <= self.schedule.now().as_nanos() {
-                    self.repaired(event, number);
+                let event = self.register_fault_event(EventKind::FaultEnd, node, number, 0);
+                // A crash or a longer pause may have superseded this pause.
+                let until = self.processes.fault_state(node).paused_until;
+                if self.processes.is_up(node) && until <= self.scheduler.now().as_nanos() {
+                    self.record_repair(event, number);
                 }
                 self.resume(node);
             }
-            Action::Cut { .. } => {
-                let closed = self.faults.cuts.contains(&(row, true));
-                self.faults.cuts.retain(|(cut, _)| *cut != row);
-                // A flapping one may have opened for the last time before.
-                if closed {
-                    self.announce(EventKind::Over, NodeId::ALL, number, 0);
-                    self.release();
+            Action::Partition { .. } => {
+                let is_blocking = self.faults.partitions.contains(&(index, true));
+                self.faults.partitions.retain(|(cut, _)| *cut != index);
+                // A flapping partition may currently be healed.
+                if is_blocking {
+                    self.register_fault_event(EventKind::FaultEnd, NodeId::ALL, number, 0);
+                    self.release_held();
                 }
-                self.repaired(self.journal.events(), number);
+                self.record_repair(self.event_log.last_event(), number);
             }
             Action::Slow { node, .. } => {
-                let slow = &mut self.processes.impaired(node).slow;
-                slow.lift(number);
+                let slow = &mut self.processes.fault_state(node).slow;
+                slow.remove(number);
                 let is_last = slow.is_empty();
-                self.over(node, is_last.then_some(Impairments::SLOW), number);
+                self.record_fault_end(node, is_last.then_some(NodeFlags::SLOW), number);
             }
             Action::BrownOut { node, .. } => {
-                let pace = &mut self.processes.impaired(node).pace;
-                pace.lift(number);
+                let pace = &mut self.processes.fault_state(node).brownouts;
+                pace.remove(number);
                 let is_last = pace.is_empty();
-                self.over(node, is_last.then_some(Impairments::STRETCHED), number);
+                self.record_fault_end(node, is_last.then_some(NodeFlags::BROWNOUT), number);
             }
             Action::Omit { node, .. } => {
-                let omissions = &mut self.processes.impaired(node).omissions;
-                omissions.lift(number);
+                let omissions = &mut self.processes.fault_state(node).omissions;
+                omissions.remove(number);
                 let is_last = omissions.is_empty();
-                self.over(node, is_last.then_some(Impairments::OMITS), number);
+                self.record_fault_end(node, is_last.then_some(NodeFlags::OMITS), number);
             }
-            Action::Turn { node, behaviour } => {
-                self.processes.impaired(node).active &= !(1 << behaviour);
-                self.over(node, None, number);
+            Action::Byzantine { node, behavior } => {
+                self.processes.fault_state(node).active_behaviors &= !(1 << behavior);
+                self.record_fault_end(node, None, number);
             }
-            Action::Delay { node, .. } => {
-                self.processes.impaired(node).late.lift(number);
-                self.over(node, None, number);
+            Action::DelaySends { node, .. } => {
+                self.processes.fault_state(node).send_delays.remove(number);
+                self.record_fault_end(node, None, number);
             }
-            Action::Forge { node, .. } => {
-                self.processes.impaired(node).forges.lift(number);
-                self.over(node, None, number);
+            Action::ForgeSender { node, .. } => {
+                self.processes
+                    .fault_state(node)
+                    .forged_senders
+                    .remove(number);
+                self.record_fault_end(node, None, number);
             }
-            Action::Disk { node, flaw } => {
-                let disk = &mut self.processes.impaired(node).disk;
-                match flaw {
-                    DiskFault::Slow(_) => disk.latency.lift(number),
-                    DiskFault::LosesWrites(_) => disk.loses.lift(number),
-                    DiskFault::Tears => disk.tears.lift(number),
-                    DiskFault::Full(_) => disk.full.lift(number),
-                    DiskFault::Fails(_) => disk.fails.lift(number),
+            Action::Disk { node, kind } => {
+                let disk = &mut self.processes.fault_state(node).disk;
+                match kind {
+                    DiskFault::Slow(_) => disk.latency.remove(number),
+                    DiskFault::LosesWrites(_) => disk.lost_writes.remove(number),
+                    DiskFault::TornWrite => disk.torn_writes.remove(number),
+                    DiskFault::Full(_) => disk.full.remove(number),
+                    DiskFault::Fails(_) => disk.write_failures.remove(number),
                 }
-                self.sync(node);
-                self.over(node, None, number);
+                self.sync_disk(node);
+                self.record_fault_end(node, None, number);
             }
-            Action::Drift { node, .. } => {
-                let now = self.schedule.now();
-                let clock = &mut self.processes.impaired(node).clock;
-                clock.drifts.lift(number);
-                clock.runs(now);
-                self.over(node, None, number);
+            Action::ClockDrift { node, .. } => {
+                let now = self.scheduler.now();
+                let clock = &mut self.processes.fault_state(node).clock;
+                clock.drifts.remove(number);
+                clock.update_drift_rate(now);
+                self.record_fault_end(node, None, number);
             }
-            // A clock that is off stays off until it is set, and whoever has left until it joins.
-            Action::Skew { .. } | Action::Step { .. } | Action::Leave(_) | Action::Join(_) => (),
-            Action::Aimed { .. } => unreachable!("it has found its victim"),
+            // A clock offset persists until the clock is stepped, and a node that left stays away until it joins.
+            Action::ClockSkew { .. }
+            | Action::ClockStep { .. }
+            | Action::Leave(_)
+            | Action::Join(_) => (),
+            Action::Targeted { .. } => unreachable!("the target has already been resolved"),
         }
     }
 
-    /// A fault befell a process.
-    fn impair(&mut self, node: NodeId, kind: Impairments, fault: u32, cause: u64) {
+    /// Sets a node flag and records the start of the fault.
+    fn record_fault_start(&mut self, node: NodeId, kind: NodeFlags, fault: u32, cause: u64) {
         self.processes.set(node, kind, true);
-        self.announce(EventKind::Fault, node, fault, cause);
+        self.register_fault_event(EventKind::Fault, node, fault, cause);
     }
 
-    /// A fault of a process is over, and with it perhaps an impairment.
-    fn over(&mut self, node: NodeId, kind: Option<Impairments>, fault: u32) {
+    /// Records the end of a fault at a node, and clears the flag `kind` if one is given.
+    fn record_fault_end(&mut self, node: NodeId, kind: Option<NodeFlags>, fault: u32) {
         if let Some(kind) = kind {
             self.processes.set(node, kind, false);
         }
-        let event = self.announce(EventKind::Over, node, fault, 0);
-        self.repaired(event, fault);
+        let event = self.register_fault_event(EventKind::FaultEnd, node, fault, 0);
+        self.record_repair(event, fault);
     }
 
-    /// Something begins or ends that is no message and no step of a protocol.
-    pub(crate) fn announce(
+    /// Registers and traces the start or the end of a fault. Returns the event number.
+    pub(crate) fn register_fault_event(
         &mut self,
         kind: EventKind,
         node: NodeId,
@@ -345,9 +363,9 @@ impl AnyEngine<'_> {
         cause: u64,
     ) -> u64 {
         let event = self.event(kind, node, u64::from(fault));
-        self.note(event, cause, node, |_| match kind {
-            EventKind::Over => What::Over(fault),
-            _ => What::Fault(fault),
+        self.trace_event(event, cause, node, |_| match kind {
+            EventKind::FaultEnd => TraceEventKind::Over(fault),
+            _ => TraceEventKind::Fault(fault),
         });
         event
     }
@@ -356,41 +374,43 @@ impl AnyEngine<'_> {
     pub(crate) fn activate(&mut self, fault: u32, event: u64) {
         let dormant = self.faults.dormant.remove(&fault);
         if let Some(Dormant { until, blocks }) =
-            dormant.filter(|it| it.until >= self.schedule.now())
+            dormant.filter(|it| it.until >= self.scheduler.now())
         {
-            self.faults.outlasts |= blocks && until.as_nanos() > self.limits.at.as_nanos();
+            self.faults.outlasts_run |=
+                blocks && until.as_nanos() > self.limits.max_time.as_nanos();
             self.disrupt(event, until);
         }
     }
 
     /// Suspends deadlines from now to `until`.
     pub(crate) fn disrupt(&mut self, event: u64, until: SimTime) {
-        self.faults.disruptions.add(self.schedule.now(), until);
-        self.observe(event, PlainFact::Disrupted(until));
+        self.faults.disruptions.add(self.scheduler.now(), until);
+        self.observe(event, ErasedObservation::Disrupted(until));
     }
 
     /// Reports a node's first Byzantine deviation to the properties.
-    pub(crate) fn deviates(&mut self, node: NodeId, event: u64) {
+    pub(crate) fn report_byzantine(&mut self, node: NodeId, event: u64) {
         if self.faults.byzantine.insert(node) {
-            self.observe(event, PlainFact::Failed(node));
+            self.observe(event, ErasedObservation::Failed(node));
         }
     }
 
     /// Reports a node's first omission to the properties.
-    pub(crate) fn omits(&mut self, node: NodeId, event: u64) {
+    pub(crate) fn report_omission(&mut self, node: NodeId, event: u64) {
         if self.faults.omitting.insert(node) {
-            self.observe(event, PlainFact::Omitted(node));
+            self.observe(event, ErasedObservation::Omitted(node));
         }
     }
 
-    /// A fault is over that lasted for a while. One that comes and goes without an end never is: else nothing would ever be due.
-    pub(crate) fn repaired(&mut self, event: u64, fault: u32) {
-        if self.journal.faults()[fault as usize].fired == 0 {
+    /// Records the repair of a temporary fault, if it ever fired. A fault that recurs forever never counts as repaired,
+    /// because that would keep every deadline from expiring.
+    pub(crate) fn record_repair(&mut self, event: u64, fault: u32) {
+        if self.event_log.faults()[fault as usize].fired == 0 {
             return;
         }
-        self.faults.repaired_at(self.schedule.now(), fault);
-        if !self.faults.comes_again {
-            self.observe(event, PlainFact::Healed);
+        self.faults.set_last_repair(self.scheduler.now(), fault);
+        if !self.faults.recurs {
+            self.observe(event, ErasedObservation::Healed);
         }
     }
 }

@@ -1,26 +1,26 @@
-//! Faults as data: what strikes, when, and how long it lasts.
+//! Declarative fault definitions, each with a trigger, an action and a duration.
 
 use std::collections::BTreeMap;
 
 use crate::kernel::id::NodeId;
 use crate::kernel::random::{Probability, Sampler};
-use crate::kernel::time::Span;
+use crate::kernel::time::SimDuration;
 
-/// A fault of a run. Several may share a number: a scenario's fault that befalls several processes is one fault.
+/// A fault to inject. Several faults can share a number, for example when one scenario fault targets several nodes.
 #[derive(Clone, Debug)]
 pub struct Fault {
-    /// Its number in traces and counts.
+    /// Number that identifies the fault in traces and counters.
     pub number: u32,
-    /// When it strikes.
+    /// Condition that starts the fault.
     pub trigger: Trigger,
-    /// What happens then.
+    /// Effect of the fault.
     pub action: Action,
-    /// How long it lasts.
-    pub lasting: Lasting,
+    /// Duration of the fault.
+    pub duration: FaultDuration,
 }
 
 impl Fault {
-    /// The fault `number`: `node` crashes and stays down.
+    /// Creates a fault that crashes `node` permanently.
     #[must_use]
     pub const fn crash(number: u32, node: NodeId, trigger: Trigger) -> Fault {
         Fault {
@@ -30,165 +30,170 @@ impl Fault {
                 node,
                 disk_lost: false,
             },
-            lasting: Lasting::Forever,
+            duration: FaultDuration::Forever,
         }
     }
 }
 
-/// When a fault strikes: once, the first time its condition is met.
+/// The condition that starts a fault. A trigger fires only once, when its condition is first met.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Trigger {
-    /// Before anything else.
+    /// Fires before any node boots.
     Start,
-    /// At this time after the start. A fault precedes the requests of the same instant.
-    At(Span),
-    /// As soon as the process has sent so many copies to other processes, in the middle of a group send if need be;
-    /// with 0, when it first tries to.
+    /// Fires at the given virtual time, before any requests at the same time.
+    At(SimDuration),
+    /// Fires as soon as the node has sent the given number of messages to other nodes, even in the middle of a
+    /// multicast. With a count of 0, fires on the first attempt to send.
     AfterSends(NodeId, u64),
-    /// When so many messages from others have been received and handled: by this process, or by anybody.
-    AfterReceipts {
-        /// By whom.
+    /// Fires after `count` messages from other nodes have been received and handled.
+    AfterReceives {
+        /// The receiver, or `None` for any node.
         node: Option<NodeId>,
-        /// Only those whose summary names this kind.
+        /// If set, only messages whose summary matches this kind are counted.
         kind: Option<String>,
-        /// How many.
+        /// Number of messages.
         count: u64,
     },
-    /// As soon as so many writes of the process are durable, before it does anything else.
+    /// Fires as soon as the given number of the node's writes are durable, before its next effect.
     AfterWrites(NodeId, u64),
-    /// As soon as the process has carried out so many effects of any kind, before the next one.
+    /// Fires as soon as the node has executed the given number of effects of any kind, before the next one.
     AfterEffects(NodeId, u64),
-    /// When a mark is left for this many times: by this process, or by anybody.
+    /// Fires when a mark has been emitted `count` times.
     OnMark {
-        /// By whom.
+        /// The node that emits the mark, or `None` for any node.
         node: Option<NodeId>,
-        /// The mark.
+        /// Name of the mark.
         name: String,
-        /// How many.
+        /// Number of occurrences.
         count: u64,
     },
 }
 
-/// What a fault does.
+/// The effect of a fault.
 #[derive(Clone, Debug)]
 pub enum Action {
-    /// The process stops (crash-stop, CGR 2.2.2). If the fault ends it recovers: its program is built anew and booted
-    /// with what its disk holds (crash-recovery, CGR 2.2.4), or with an empty disk.
+    /// Crashes the node (crash-stop, CGR 2.2.2). If the fault ends, the node restarts with a new program and boots from
+    /// its disk (crash-recovery, CGR 2.2.4) or from an empty one.
     Crash {
-        /// The process that it befalls.
+        /// The target node.
         node: NodeId,
-        /// Its stable storage is gone as well.
+        /// Whether the node also loses its stable storage.
         disk_lost: bool,
     },
-    /// The process leaves its group, and may say so with its last words: that is no crash.
+    /// Removes the node from the group gracefully. Unlike in a crash, its leave handler runs and can notify other
+    /// nodes.
     Leave(NodeId),
-    /// The process joins its group. Unless it has left before, it was no member until then: this is its first life. Else its program is
-    /// built anew, and booted with what its disk holds.
+    /// Adds the node to the group. If it has not left before, it is not a member until then and boots for the first
+    /// time. Otherwise it restarts with a new program and boots from its disk.
     Join(NodeId),
-    /// The process takes no step; what arrives waits. A step in which the pause strikes is still taken whole, and a crash
-    /// ends it: whoever recovers is not paused any more.
+    /// Pauses the node and queues its incoming events. A step that is in progress still completes. A crash ends the
+    /// pause, so the node is not paused after a restart.
     Pause(NodeId),
-    /// Every event costs the process some time, in which it does nothing else. Of several such faults the last counts.
+    /// Adds a processing time to every event, during which the node is busy. If several such faults overlap, the latest
+    /// one applies.
     Slow {
-        /// The process that it befalls.
+        /// The target node.
         node: NodeId,
-        /// How long an event takes.
+        /// Distribution of the processing time per event.
         processing: Sampler,
     },
-    /// Whatever the process draws a time for, as the service of a call, takes longer (a brown-out). Of several such faults the last
-    /// counts.
+    /// Scales all durations that the node samples, such as RPC service times (a brownout). If several such faults
+    /// overlap, the latest one applies.
     BrownOut {
-        /// The process that it befalls.
+        /// The target node.
         node: NodeId,
-        /// So many thousandths of the time.
+        /// Multiplier for the durations, in thousandths.
         permille: u32,
     },
-    /// The process omits to send or to receive some messages (CGR 2.2.3).
+    /// Makes the node drop some outgoing or incoming messages (omission faults, CGR 2.2.3).
     Omit {
-        /// The process that it befalls.
+        /// The target node.
         node: NodeId,
-        /// Probability that a copy is not sent.
+        /// Probability that an outgoing message is dropped.
         send: Probability,
-        /// Probability that a message is not received; a second copy that the network made fares like the first.
+        /// Probability that an incoming message is dropped. A network duplicate is dropped if and only if the original
+        /// is.
         receive: Probability,
     },
-    /// The process turns Byzantine: from now on this behaviour is in force.
-    Turn {
-        /// The process that it befalls.
+    /// Makes the node Byzantine by activating one of its behaviors.
+    Byzantine {
+        /// The target node.
         node: NodeId,
-        /// Its place among the behaviours of the process: a bit of [`Adversary`](crate::kernel::env::Adversary).
-        behaviour: u8,
+        /// Index of the behavior, which is its bit position in [`Adversary`](crate::kernel::env::Adversary).
+        behavior: u8,
     },
-    /// The process turns Byzantine and sends everything late.
-    Delay {
-        /// The process that it befalls.
+    /// Makes the node Byzantine by delaying all its outgoing messages.
+    DelaySends {
+        /// The target node.
         node: NodeId,
-        /// How late.
-        by: Span,
+        /// Additional delay per message.
+        by: SimDuration,
     },
-    /// The process turns Byzantine and sends in the name of another.
-    Forge {
-        /// The process that it befalls.
+    /// Makes the node Byzantine by forging the sender of its messages.
+    ForgeSender {
+        /// The target node.
         node: NodeId,
-        /// In whose name.
+        /// The node that it impersonates.
         sender: NodeId,
     },
-    /// The process gets a bad disk.
+    /// Injects a disk fault.
     Disk {
-        /// The process that it befalls.
+        /// The target node.
         node: NodeId,
-        /// What is bad about it.
-        flaw: DiskFault,
+        /// Kind of disk fault.
+        kind: DiskFault,
     },
-    /// Its wall clock is off by so many nanoseconds.
-    Skew {
-        /// The process that it befalls.
+    /// Adds a constant offset to the node's wall clock.
+    ClockSkew {
+        /// The target node.
         node: NodeId,
-        /// Ahead of true time, or behind.
+        /// Offset in nanoseconds. A positive value puts the clock ahead of true time.
         by: i64,
     },
-    /// Both its clocks run fast or slow by so many millionths. A timer that is pending keeps its time.
-    Drift {
-        /// The process that it befalls.
+    /// Makes the node's wall clock and monotonic clock run fast or slow. Pending timers keep their deadlines.
+    ClockDrift {
+        /// The target node.
         node: NodeId,
-        /// Parts per million, above −1,000,000.
+        /// Drift rate in parts per million. Must be greater than −1,000,000.
         ppm: i64,
     },
-    /// Its wall clock is set by so many nanoseconds.
-    Step {
-        /// The process that it befalls.
+    /// Steps the node's wall clock forward or backward.
+    ClockStep {
+        /// The target node.
         node: NodeId,
-        /// Forward, or back.
+        /// Step in nanoseconds. A positive value moves the clock forward.
         by: i64,
     },
-    /// Some processes cannot reach some others.
-    Cut {
-        /// Who cannot reach whom.
-        cut: Cut,
-        /// The cut closes for the first span and opens for the second, again and again.
-        flap: Option<(Span, Span)>,
+    /// Partitions the network.
+    Partition {
+        /// The links that are blocked.
+        partition: NetworkPartition,
+        /// If set, the partition flaps. It alternates between blocking for the first duration and being healed for the
+        /// second.
+        flap: Option<(SimDuration, SimDuration)>,
     },
-    /// This befalls the process that has left a mark last when the fault strikes; nobody, if none has.
-    Aimed {
-        /// The mark.
+    /// Applies an action to the node that most recently emitted a mark when the fault begins. Does nothing if no node
+    /// has emitted it.
+    Targeted {
+        /// Name of the mark.
         mark: String,
-        /// What befalls it, whoever is named there. A side of a partition that is empty is that process.
+        /// The action to apply. The selected node replaces its target, or fills the empty side of a partition.
         action: Box<Action>,
     },
 }
 
 impl Action {
-    /// The action befalls whoever has left this mark last.
+    /// Wraps `action` so that it targets the node that most recently emitted `mark`.
     #[must_use]
-    pub fn aimed_at(mark: &str, action: Action) -> Action {
-        Action::Aimed {
+    pub fn targeting(mark: &str, action: Action) -> Action {
+        Action::Targeted {
             mark: mark.to_owned(),
             action: Box::new(action),
         }
     }
 
-    /// The same with another victim.
-    pub(super) fn befalling(mut self, victim: NodeId) -> Action {
+    /// Returns the same action with a different target node.
+    pub(super) fn with_target(mut self, target: NodeId) -> Action {
         match &mut self {
             Action::Crash { node, .. }
             | Action::Leave(node)
@@ -197,29 +202,29 @@ impl Action {
             | Action::Slow { node, .. }
             | Action::BrownOut { node, .. }
             | Action::Omit { node, .. }
-            | Action::Turn { node, .. }
-            | Action::Delay { node, .. }
-            | Action::Forge { node, .. }
+            | Action::Byzantine { node, .. }
+            | Action::DelaySends { node, .. }
+            | Action::ForgeSender { node, .. }
             | Action::Disk { node, .. }
-            | Action::Skew { node, .. }
-            | Action::Drift { node, .. }
-            | Action::Step { node, .. } => *node = victim,
-            Action::Cut { cut, .. } => match cut {
-                Cut::Isolated(side) => side.become_one(victim),
-                Cut::OneWay(from, to) => {
-                    from.become_one(victim);
-                    to.become_one(victim);
+            | Action::ClockSkew { node, .. }
+            | Action::ClockDrift { node, .. }
+            | Action::ClockStep { node, .. } => *node = target,
+            Action::Partition { partition, .. } => match partition {
+                NetworkPartition::Isolated(side) => side.fill_or_exclude(target),
+                NetworkPartition::OneWay(from, to) => {
+                    from.fill_or_exclude(target);
+                    to.fill_or_exclude(target);
                 }
-                Cut::Groups(_) | Cut::MajorityRing(_) => (),
+                NetworkPartition::Groups(_) | NetworkPartition::MajorityRing(_) => (),
             },
-            Action::Aimed { .. } => unreachable!("who is aimed at is one process"),
+            Action::Targeted { .. } => unreachable!("targeted actions cannot be nested"),
         }
         self
     }
 
-    /// The process that it befalls; `None` for one of the whole cluster.
+    /// Returns the target node, or `None` if the action has no single fixed target.
     #[must_use]
-    pub const fn victim(&self) -> Option<NodeId> {
+    pub const fn target(&self) -> Option<NodeId> {
         match self {
             Action::Crash { node, .. }
             | Action::Leave(node)
@@ -228,36 +233,37 @@ impl Action {
             | Action::Slow { node, .. }
             | Action::BrownOut { node, .. }
             | Action::Omit { node, .. }
-            | Action::Turn { node, .. }
-            | Action::Delay { node, .. }
-            | Action::Forge { node, .. }
+            | Action::Byzantine { node, .. }
+            | Action::DelaySends { node, .. }
+            | Action::ForgeSender { node, .. }
             | Action::Disk { node, .. }
-            | Action::Skew { node, .. }
-            | Action::Drift { node, .. }
-            | Action::Step { node, .. } => Some(*node),
-            Action::Cut { .. } | Action::Aimed { .. } => None,
+            | Action::ClockSkew { node, .. }
+            | Action::ClockDrift { node, .. }
+            | Action::ClockStep { node, .. } => Some(*node),
+            Action::Partition { .. } | Action::Targeted { .. } => None,
         }
     }
 }
 
-/// Who joins without having left before, and by which fault: they are no members at the start. Ascending.
-pub(crate) fn newcomers(faults: &[Fault]) -> BTreeMap<NodeId, u32> {
-    let mut first: BTreeMap<NodeId, (Span, Option<u32>)> = BTreeMap::new();
+/// Returns the nodes that join without having left before, each with the number of its join fault. These nodes are not
+/// initial members.
+pub(crate) fn late_joiners(faults: &[Fault]) -> BTreeMap<NodeId, u32> {
+    let mut first: BTreeMap<NodeId, (SimDuration, Option<u32>)> = BTreeMap::new();
     for fault in faults {
         let (node, joins) = match fault.action {
             Action::Join(node) => (node, Some(fault.number)),
             Action::Leave(node) => (node, None),
             _ => continue,
         };
-        // What waits for something to happen comes after what has a time: nobody leaves before it has joined.
+        // Order event-triggered faults after timed ones, because a node cannot leave before it has joined.
         let at = match fault.trigger {
-            Trigger::Start => Span::ZERO,
+            Trigger::Start => SimDuration::ZERO,
             Trigger::At(at) => at,
-            _ => Span::MAX,
+            _ => SimDuration::MAX,
         };
-        let known = first.entry(node).or_insert((at, joins));
-        if at < known.0 {
-            *known = (at, joins);
+        let earliest = first.entry(node).or_insert((at, joins));
+        if at < earliest.0 {
+            *earliest = (at, joins);
         }
     }
     let newcomers = first.into_iter();
@@ -266,76 +272,81 @@ pub(crate) fn newcomers(faults: &[Fault]) -> BTreeMap<NodeId, u32> {
         .collect()
 }
 
-/// What is bad about a disk.
+/// A failure mode of a disk.
 #[derive(Clone, Debug)]
 pub enum DiskFault {
-    /// A write takes some time; the process waits for it.
+    /// Writes have the given latency, during which the node is blocked.
     Slow(Sampler),
-    /// It says that a write is durable when it is not: a crash loses the last so many.
+    /// The disk acknowledges writes before they are durable. A crash loses up to this many of the most recent writes.
     LosesWrites(u32),
-    /// A crash tears the last write. The disk checks what it reads, so the write is gone.
-    Tears,
-    /// It holds so many bytes more than when it turned bad. A process whose write fails stops.
+    /// A crash tears the last write. The disk detects this on read, so the write is lost.
+    TornWrite,
+    /// The disk is full after this many more bytes. A node crashes when a write fails.
     Full(u64),
-    /// A write fails with this probability. A process whose write fails stops.
+    /// Each write fails with this probability. A node crashes when a write fails.
     Fails(Probability),
 }
 
-/// How long a fault lasts.
+/// The duration of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lasting {
-    /// For ever; what happens in an instant has no end.
+pub enum FaultDuration {
+    /// The fault never ends. Instantaneous faults also use this variant.
     Forever,
-    /// Until this time after the start.
-    Until(Span),
-    /// For so long after it struck.
-    For(Span),
+    /// The fault ends at the given virtual time.
+    Until(SimDuration),
+    /// The fault ends the given duration after it began.
+    For(SimDuration),
     /// For this duration, as part of a series that never ends. Its end is not a repair and extends no deadline.
-    Again(Span),
+    Recurring(SimDuration),
 }
 
-/// Who cannot reach whom.
+/// The set of links that a network partition blocks.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Cut {
-    /// Processes of different groups, in both directions. The entry of a process is its group; `u32::MAX` is none, and
-    /// such a process reaches everybody.
+pub enum NetworkPartition {
+    /// Blocks both directions between nodes in different groups. The vector holds the group of each node. A node in
+    /// group `u32::MAX` stays connected to all others.
     Groups(Vec<u32>),
-    /// The first cannot reach the second, who can reach them.
-    OneWay(Nodes, Nodes),
-    /// Each of these is cut from everybody.
-    Isolated(Nodes),
-    /// Each process sees a majority, no two the same (Jepsen): those near to it on a ring. The entry of a process is its
-    /// place on the ring.
+    /// Blocks messages from the first set to the second, but not the reverse direction.
+    OneWay(NodeBitSet, NodeBitSet),
+    /// Isolates each of these nodes from all other nodes.
+    Isolated(NodeBitSet),
+    /// Arranges the nodes in a ring on which each reaches only its nearest neighbors, so that every node sees a
+    /// different majority (Jepsen's majorities ring). The vector holds the ring position of each node.
     MajorityRing(Vec<u32>),
 }
 
-impl Cut {
-    /// Is the way from `from` to `to` cut?
+impl NetworkPartition {
+    /// Returns whether messages from `from` to `to` are blocked.
     #[must_use]
     pub fn blocks(&self, from: NodeId, to: NodeId) -> bool {
         match self {
-            Cut::Groups(groups) => {
+            NetworkPartition::Groups(groups) => {
                 let (a, b) = (groups[from.index()], groups[to.index()]);
                 a != b && a != u32::MAX && b != u32::MAX
             }
-            Cut::OneWay(source, target) => source.contains(from) && target.contains(to),
-            Cut::Isolated(nodes) => from != to && (nodes.contains(from) || nodes.contains(to)),
-            Cut::MajorityRing(places) => {
-                let nodes = u32::try_from(places.len()).expect("a place a process");
-                let apart = places[from.index()].abs_diff(places[to.index()]);
-                // A majority has nodes / 2 members besides oneself: half of them on each side.
-                apart.min(nodes - apart) > (nodes / 2).div_ceil(2)
+            NetworkPartition::OneWay(source, target) => {
+                source.contains(from) && target.contains(to)
+            }
+            NetworkPartition::Isolated(nodes) => {
+                from != to && (nodes.contains(from) || nodes.contains(to))
+            }
+            NetworkPartition::MajorityRing(positions) => {
+                let nodes = u32::try_from(positions.len())
+                    .expect("the number of nodes should fit in a u32");
+                let distance = positions[from.index()].abs_diff(positions[to.index()]);
+                // A majority includes nodes / 2 other members, half of them on each side.
+                distance.min(nodes - distance) > (nodes / 2).div_ceil(2)
             }
         }
     }
 }
 
-/// A set of processes.
+/// A set of nodes, stored as a bitset.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Nodes(Vec<u64>);
+pub struct NodeBitSet(Vec<u64>);
 
-impl Nodes {
-    /// Is it a member?
+impl NodeBitSet {
+    /// Returns whether the set contains `node`.
     #[must_use]
     pub fn contains(&self, node: NodeId) -> bool {
         self.0
@@ -343,8 +354,8 @@ impl Nodes {
             .is_some_and(|word| word >> (node.0 % 64) & 1 == 1)
     }
 
-    /// An empty set becomes this process, and another is without it from now on.
-    fn become_one(&mut self, node: NodeId) {
+    /// Inserts `node` if the set is empty, and otherwise removes it.
+    fn fill_or_exclude(&mut self, node: NodeId) {
         if self.0.iter().all(|word| *word == 0) {
             *self = [node].into_iter().collect();
         } else if let Some(word) = self.0.get_mut(node.index() / 64) {
@@ -353,17 +364,17 @@ impl Nodes {
     }
 }
 
-impl FromIterator<NodeId> for Nodes {
-    fn from_iter<I: IntoIterator<Item = NodeId>>(nodes: I) -> Nodes {
+impl FromIterator<NodeId> for NodeBitSet {
+    fn from_iter<I: IntoIterator<Item = NodeId>>(nodes: I) -> NodeBitSet {
         let mut words = Vec::new();
         for node in nodes {
-            let place = node.index() / 64;
-            if words.len() <= place {
-                words.resize(place + 1, 0);
+            let index = node.index() / 64;
+            if words.len() <= index {
+                words.resize(index + 1, 0);
             }
-            words[place] |= 1 << (node.0 % 64);
+            words[index] |= 1 << (node.0 % 64);
         }
-        Nodes(words)
+        NodeBitSet(words)
     }
 }
 
@@ -371,58 +382,70 @@ impl FromIterator<NodeId> for Nodes {
 mod tests {
     use super::*;
 
-    fn open(cut: &Cut, nodes: u32) -> Vec<(u32, u32)> {
+    fn connected_pairs(partition: &NetworkPartition, nodes: u32) -> Vec<(u32, u32)> {
         let pairs = (0..nodes).flat_map(|a| (0..nodes).map(move |b| (a, b)));
         pairs
-            .filter(|(a, b)| a != b && !cut.blocks(NodeId(*a), NodeId(*b)))
+            .filter(|(a, b)| a != b && !partition.blocks(NodeId(*a), NodeId(*b)))
             .collect()
     }
 
-    fn set(nodes: &[u32]) -> Nodes {
+    fn set(nodes: &[u32]) -> NodeBitSet {
         nodes.iter().copied().map(NodeId).collect()
     }
 
     #[test]
-    fn cuts_part_whom_they_name() {
-        let bridge = Cut::Groups(vec![0, u32::MAX, 1]);
-        assert_eq!(open(&bridge, 3), [(0, 1), (1, 0), (1, 2), (2, 1)]);
-        let one_way = Cut::OneWay(set(&[0]), set(&[1, 2]));
-        assert_eq!(open(&one_way, 3), [(1, 0), (1, 2), (2, 0), (2, 1)]);
-        assert_eq!(open(&Cut::Isolated(set(&[1, 2])), 4), [(0, 3), (3, 0)]);
+    fn partitions_block_the_expected_links() {
+        let bridge = NetworkPartition::Groups(vec![0, u32::MAX, 1]);
+        assert_eq!(
+            connected_pairs(&bridge, 3),
+            [(0, 1), (1, 0), (1, 2), (2, 1)]
+        );
+        let one_way = NetworkPartition::OneWay(set(&[0]), set(&[1, 2]));
+        assert_eq!(
+            connected_pairs(&one_way, 3),
+            [(1, 0), (1, 2), (2, 0), (2, 1)]
+        );
+        assert_eq!(
+            connected_pairs(&NetworkPartition::Isolated(set(&[1, 2])), 4),
+            [(0, 3), (3, 0)]
+        );
         assert!(!set(&[70]).contains(NodeId(6)) && set(&[70]).contains(NodeId(70)));
     }
 
     #[test]
-    fn who_leaves_before_it_joins_is_no_newcomer() {
+    fn rejoining_node_is_an_initial_member() {
         let fault = |number, ms, action| Fault {
             number,
-            trigger: Trigger::At(Span::from_millis(ms)),
+            trigger: Trigger::At(SimDuration::from_millis(ms)),
             action,
-            lasting: Lasting::Forever,
+            duration: FaultDuration::Forever,
         };
-        let [new, back, short] = [NodeId(1), NodeId(2), NodeId(3)];
-        let leaves_at_once = Fault {
-            trigger: Trigger::AfterSends(short, 5),
-            ..fault(5, 0, Action::Leave(short))
+        let [new, rejoining, short_lived] = [NodeId(1), NodeId(2), NodeId(3)];
+        let triggered_leave = Fault {
+            trigger: Trigger::AfterSends(short_lived, 5),
+            ..fault(5, 0, Action::Leave(short_lived))
         };
         let faults = [
-            fault(0, 9, Action::Join(back)),
-            fault(1, 5, Action::Leave(back)),
+            fault(0, 9, Action::Join(rejoining)),
+            fault(1, 5, Action::Leave(rejoining)),
             fault(2, 7, Action::Join(new)),
             fault(3, 8, Action::Leave(new)),
-            fault(4, 9, Action::Join(short)),
-            leaves_at_once,
+            fault(4, 9, Action::Join(short_lived)),
+            triggered_leave,
         ];
-        assert_eq!(newcomers(&faults), BTreeMap::from([(new, 2), (short, 4)]));
+        assert_eq!(
+            late_joiners(&faults),
+            BTreeMap::from([(new, 2), (short_lived, 4)])
+        );
     }
 
-    /// Every process of a majority ring sees a majority, and no two see the same.
+    /// Every node in a majority ring sees a majority, and all these majorities are different.
     #[test]
-    fn everybody_on_a_majority_ring_sees_another_majority() {
+    fn majority_ring_gives_each_node_a_distinct_majority() {
         for nodes in 4..12_u32 {
-            let cut = Cut::MajorityRing((0..nodes).collect());
+            let partition = NetworkPartition::MajorityRing((0..nodes).collect());
             let seen = |node: u32| -> Vec<u32> {
-                let sees = |other: &u32| !cut.blocks(NodeId(node), NodeId(*other));
+                let sees = |other: &u32| !partition.blocks(NodeId(node), NodeId(*other));
                 (0..nodes).filter(sees).collect()
             };
             for node in 0..nodes {

@@ -1,4 +1,4 @@
-//! Faults at work: when they begin, what they do, and how they end.
+//! Fault injection: the runtime state of the faults of a run.
 
 mod apply;
 pub(crate) mod fault;
@@ -7,28 +7,28 @@ mod triggers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::kernel::canonical::Fold;
+use crate::kernel::canonical::StableHasher;
 use crate::kernel::id::NodeId;
 use crate::kernel::property::Disruptions;
-use crate::kernel::time::{SimTime, Span};
+use crate::kernel::time::{SimDuration, SimTime};
 
-use crate::sim::outcome::Repair;
-use fault::{Action, Cut, Fault};
+use crate::sim::outcome::FaultRepair;
+use fault::{Action, Fault, NetworkPartition};
 use triggers::Triggers;
 
-/// What is scheduled for a fault, by its place in the list.
+/// A scheduled transition of a fault, with the fault's index in the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
-    /// It begins.
+    /// The fault begins.
     Begin(u32),
-    /// It is over.
+    /// The fault ends.
     End(u32),
-    /// A flapping partition lets messages through, or cuts them off again.
+    /// A flapping partition toggles between blocking and healed.
     Flap(u32),
 }
 
 impl Phase {
-    const fn row(self) -> u32 {
+    const fn encode(self) -> u32 {
         match self {
             Phase::Begin(fault) => fault * 3,
             Phase::End(fault) => fault * 3 + 1,
@@ -36,11 +36,11 @@ impl Phase {
         }
     }
 
-    const fn of(row: u32) -> Phase {
-        match row % 3 {
-            0 => Phase::Begin(row / 3),
-            1 => Phase::End(row / 3),
-            _ => Phase::Flap(row / 3),
+    const fn decode(index: u32) -> Phase {
+        match index % 3 {
+            0 => Phase::Begin(index / 3),
+            1 => Phase::End(index / 3),
+            _ => Phase::Flap(index / 3),
         }
     }
 }
@@ -53,53 +53,54 @@ struct Dormant {
     blocks: bool,
 }
 
-/// The faults of a run, and what is known of them while it goes on.
+/// The faults of a run and their runtime state.
 #[derive(Clone, Debug)]
 pub(crate) struct Faults {
     list: Vec<Fault>,
-    /// What those wait for that do not begin at a time.
+    /// Pending triggers of the faults that start on an event and not at a fixed time.
     triggers: Triggers,
-    /// Partitions in force, and whether each cuts messages off just now.
-    cuts: Vec<(u32, bool)>,
-    /// Flaps that are scheduled: they keep nobody waiting.
-    flaps_planned: usize,
-    /// The end of the last trouble.
-    last_repair: Option<Repair>,
+    /// Indexes of the active partitions, each with whether it is currently blocking messages.
+    partitions: Vec<(u32, bool)>,
+    /// Number of scheduled flaps. They do not prevent quiescence.
+    scheduled_flaps: usize,
+    /// The end of the last fault or unstable period.
+    last_repair: Option<FaultRepair>,
     /// Temporary faults that suspend deadlines once they fire, by number.
     dormant: BTreeMap<u32, Dormant>,
     disruptions: Disruptions,
-    /// The global stabilization time, until properties have seen the disruption that precedes it.
+    /// The global stabilization time. Cleared once the checkers have observed the disruption that precedes it.
     unstable_until: Option<SimTime>,
-    /// Nodes that properties already know to be omission-faulty or Byzantine.
+    /// Nodes that have already been reported to the checkers as omission-faulty or Byzantine.
     omitting: BTreeSet<NodeId>,
     byzantine: BTreeSet<NodeId>,
-    /// A process will come back, or a partition heal, when the run is over: what is quiet may go on then.
-    outlasts: bool,
-    /// The global stabilisation time, until properties have been told of it.
-    stabilises: Option<SimTime>,
-    /// The fault that ends just now will strike again.
-    comes_again: bool,
-    /// Marks by which faults find whom they befall, each with who has left it last.
-    aims: BTreeMap<String, Option<NodeId>>,
+    /// Whether a node restarts or a partition heals after the time limit, which could wake up an idle system.
+    outlasts_run: bool,
+    /// The global stabilization time. Cleared once the checkers have observed that it has passed.
+    pending_gst: Option<SimTime>,
+    /// Whether the fault that is currently ending will recur.
+    recurs: bool,
+    /// Marks that select fault targets, each with the node that emitted it most recently.
+    mark_targets: BTreeMap<String, Option<NodeId>>,
 }
 
 impl Faults {
-    /// Faults whose numbers are below `counted`, on a network that has this global stabilisation time.
+    /// Creates the state for a list of faults, whose numbers must all be less than `fault_count`. `gst` is the
+    /// network's global stabilization time, if any.
     pub(crate) fn new(list: Vec<Fault>, counted: u32, stabilises: Option<SimTime>) -> Faults {
         assert!(
             list.iter().all(|fault| fault.number < counted),
-            "the number of a fault is counted"
+            "a fault number is out of range"
         );
-        let aims = list.iter().filter_map(|fault| match &fault.action {
-            Action::Aimed { mark, .. } => Some((mark.clone(), None)),
+        let mark_targets = list.iter().filter_map(|fault| match &fault.action {
+            Action::Targeted { mark, .. } => Some((mark.clone(), None)),
             _ => None,
         });
         Faults {
-            aims: aims.collect(),
+            mark_targets: mark_targets.collect(),
             list,
             triggers: Triggers::default(),
-            cuts: Vec::new(),
-            flaps_planned: 0,
+            partitions: Vec::new(),
+            scheduled_flaps: 0,
             last_repair: None,
             dormant: BTreeMap::new(),
             disruptions: stabilises
@@ -108,31 +109,31 @@ impl Faults {
             unstable_until: stabilises,
             omitting: BTreeSet::new(),
             byzantine: BTreeSet::new(),
-            outlasts: false,
-            stabilises,
-            comes_again: false,
+            outlasts_run: false,
+            pending_gst: stabilises,
+            recurs: false,
         }
     }
 
-    /// The places of all faults in the list.
-    pub(crate) fn places(&self) -> std::ops::Range<u32> {
-        0..u32::try_from(self.list.len()).expect("fewer than 2^27 faults")
+    /// Returns the range of fault indexes.
+    pub(crate) fn indexes(&self) -> std::ops::Range<u32> {
+        0..u32::try_from(self.list.len()).expect("there should be fewer than 2^27 faults")
     }
 
-    /// Is no partition in force?
+    /// Returns whether no partition is active.
     #[inline]
-    pub(crate) fn no_cuts(&self) -> bool {
-        self.cuts.is_empty()
+    pub(crate) fn has_no_partitions(&self) -> bool {
+        self.partitions.is_empty()
     }
 
-    /// How many flaps are scheduled: they keep nobody waiting.
+    /// Returns the number of scheduled flaps. They do not prevent quiescence.
     #[inline]
-    pub(crate) const fn flaps_planned(&self) -> usize {
-        self.flaps_planned
+    pub(crate) const fn scheduled_flaps(&self) -> usize {
+        self.scheduled_flaps
     }
 
-    /// The end of the last trouble: of a fault, or of the time before the global stabilisation time.
-    pub(crate) const fn last_repair(&self) -> Option<Repair> {
+    /// Returns the end of the last fault, or the global stabilization time if that was later.
+    pub(crate) const fn last_repair(&self) -> Option<FaultRepair> {
         self.last_repair
     }
 
@@ -146,81 +147,82 @@ impl Faults {
         self.unstable_until.take()
     }
 
-    /// Will a process come back, or a partition heal, when the run is over?
-    pub(crate) const fn outlasts(&self) -> bool {
-        self.outlasts
+    /// Returns whether a node restarts or a partition heals after the time limit.
+    pub(crate) const fn outlasts_run(&self) -> bool {
+        self.outlasts_run
     }
 
-    /// The trouble that this fault made is over, unless it comes again.
-    pub(crate) const fn repaired_at(&mut self, at: SimTime, fault: u32) {
-        if !self.comes_again {
+    /// Records the repair of a fault, unless the fault recurs.
+    pub(crate) const fn set_last_repair(&mut self, at: SimTime, fault: u32) {
+        if !self.recurs {
             let fault = Some(fault);
-            self.last_repair = Some(Repair { at, fault });
+            self.last_repair = Some(FaultRepair { at, fault });
         }
     }
 
-    /// The global stabilisation time, the first time that this is asked after it.
-    pub(crate) fn stabilised(&mut self, now: SimTime) -> Option<SimTime> {
-        let at = self.stabilises.take_if(|at| *at <= now)?;
+    /// Returns the global stabilization time on the first call at or after that time, and records it as a repair.
+    pub(crate) fn take_elapsed_gst(&mut self, now: SimTime) -> Option<SimTime> {
+        let at = self.pending_gst.take_if(|at| *at <= now)?;
         if self.last_repair.is_none_or(|last| last.at < at) {
-            self.last_repair = Some(Repair { at, fault: None });
+            self.last_repair = Some(FaultRepair { at, fault: None });
         }
         Some(at)
     }
 
-    /// The longest time by which any process ever sends late.
-    pub(crate) fn longest_lateness(&self) -> Span {
-        let late = self.list.iter().map(|fault| match fault.action {
-            Action::Delay { by, .. } => by,
-            _ => Span::ZERO,
+    /// Returns the longest delay that any Byzantine node adds to its messages.
+    pub(crate) fn max_send_delay(&self) -> SimDuration {
+        let delays = self.list.iter().map(|fault| match fault.action {
+            Action::DelaySends { by, .. } => by,
+            _ => SimDuration::ZERO,
         });
-        late.max().unwrap_or(Span::ZERO)
+        delays.max().unwrap_or(SimDuration::ZERO)
     }
 
-    /// Takes into a hash which partitions are in force, and what faults wait for that have not begun.
-    pub(crate) fn hash(&self, hash: &mut Fold) {
-        for (row, closed) in &self.cuts {
-            hash.word(u64::from(*row) << 1 | u64::from(*closed));
+    /// Hashes the active partitions and the pending triggers.
+    pub(crate) fn hash(&self, hash: &mut StableHasher) {
+        for (index, blocking) in &self.partitions {
+            hash.write_word(u64::from(*index) << 1 | u64::from(*blocking));
         }
-        hash.bytes(format!("{:?}", self.triggers).as_bytes());
-        if !self.aims.is_empty() {
-            // A fault that has found its victim names it.
-            hash.bytes(format!("{:?}{:?}", self.aims, self.list).as_bytes());
+        hash.write_bytes(format!("{:?}", self.triggers).as_bytes());
+        if !self.mark_targets.is_empty() {
+            // A targeted fault stores its resolved target in the list.
+            hash.write_bytes(format!("{:?}{:?}", self.mark_targets, self.list).as_bytes());
         }
     }
 
-    /// Is a fault aimed at who has left this mark last?
+    /// Returns whether any fault selects its target by a mark.
     #[inline]
-    pub(crate) fn has_aims(&self) -> bool {
-        !self.aims.is_empty()
+    pub(crate) fn has_mark_targets(&self) -> bool {
+        !self.mark_targets.is_empty()
     }
 
-    /// The process has left a mark.
-    pub(crate) fn left_mark(&mut self, node: NodeId, name: &str) {
-        if let Some(last) = self.aims.get_mut(name) {
+    /// Records that `node` emitted a mark.
+    pub(crate) fn record_mark(&mut self, node: NodeId, name: &str) {
+        if let Some(last) = self.mark_targets.get_mut(name) {
             *last = Some(node);
         }
     }
 
-    /// What the fault at this place does now, to whom it befalls; none if it finds nobody.
-    fn aim(&mut self, row: u32, action: Action) -> Option<Action> {
-        let Action::Aimed { mark, action } = action else {
+    /// Resolves the target of the fault at `index`. Returns `None` if no node has emitted its mark.
+    fn resolve_target(&mut self, index: u32, action: Action) -> Option<Action> {
+        let Action::Targeted { mark, action } = action else {
             return Some(action);
         };
-        let victim = self.aims.get(&mark).copied().flatten()?;
-        let action = action.befalling(victim);
-        // Its end befalls the same process, whoever has left the mark by then.
-        self.list[row as usize].action = action.clone();
+        let target = self.mark_targets.get(&mark).copied().flatten()?;
+        let action = action.with_target(target);
+        // Store the target, so that the end of the fault applies to the same node even if another one emits the mark
+        // later.
+        self.list[index as usize].action = action.clone();
         Some(action)
     }
 
-    /// The number of the fault that cuts the way between two processes, if one does.
-    pub(crate) fn cut_between(&self, from: NodeId, to: NodeId) -> Option<u32> {
-        let closed = self.cuts.iter().filter(|(_, closed)| *closed);
-        let mut faults = closed.map(|(row, _)| &self.list[*row as usize]);
-        let blocks = |cut: &Cut| cut.blocks(from, to);
+    /// Returns the number of a partition that blocks messages from `from` to `to`, if any.
+    pub(crate) fn partition_between(&self, from: NodeId, to: NodeId) -> Option<u32> {
+        let blocking = self.partitions.iter().filter(|(_, blocking)| *blocking);
+        let mut faults = blocking.map(|(index, _)| &self.list[*index as usize]);
+        let blocks = |partition: &NetworkPartition| partition.blocks(from, to);
         faults
-            .find(|fault| matches!(&fault.action, Action::Cut { cut, .. } if blocks(cut)))
+            .find(|fault| matches!(&fault.action, Action::Partition { partition, .. } if blocks(partition)))
             .map(|fault| fault.number)
     }
 }

@@ -1,40 +1,46 @@
-//! Partitions that flap.
+//! Flapping partitions.
 
 use crate::kernel::id::NodeId;
 
 use super::Phase;
 use super::fault::{Action, Fault};
 use crate::sim::engine::AnyEngine;
-use crate::sim::journal::EventKind;
+use crate::sim::event_log::EventKind;
 
 impl AnyEngine<'_> {
-    /// A flapping partition lets messages through, or cuts them off again.
-    pub(crate) fn flap(&mut self, row: u32) {
-        self.faults.flaps_planned -= 1;
-        let (number, flap) = match &self.faults.list[row as usize] {
+    /// Toggles a flapping partition between blocking and healed, and schedules the next flap.
+    pub(crate) fn flap(&mut self, index: u32) {
+        self.faults.scheduled_flaps -= 1;
+        let (number, flap) = match &self.faults.list[index as usize] {
             Fault {
                 number,
-                action: Action::Cut {
-                    flap: Some(flap), ..
-                },
+                action:
+                    Action::Partition {
+                        flap: Some(flap), ..
+                    },
                 ..
             } => (*number, *flap),
             _ => return,
         };
-        let Some(cut) = self.faults.cuts.iter_mut().find(|(cut, _)| *cut == row) else {
-            return; // It has healed for good.
+        let Some(partition) = self
+            .faults
+            .partitions
+            .iter_mut()
+            .find(|(partition, _)| *partition == index)
+        else {
+            return; // The partition has healed permanently.
         };
-        cut.1 = !cut.1;
-        let closed = cut.1;
-        let (next, kind) = if closed {
+        partition.1 = !partition.1;
+        let is_blocking = partition.1;
+        let (next, kind) = if is_blocking {
             (flap.0, EventKind::Fault)
         } else {
-            (flap.1, EventKind::Over)
+            (flap.1, EventKind::FaultEnd)
         };
-        self.announce(kind, NodeId::ALL, number, 0);
-        if !closed {
-            self.release();
+        self.register_fault_event(kind, NodeId::ALL, number, 0);
+        if !is_blocking {
+            self.release_held();
         }
-        self.plan(Phase::Flap(row), self.schedule.now().after(next));
+        self.schedule_fault_phase(Phase::Flap(index), self.scheduler.now().after(next));
     }
 }

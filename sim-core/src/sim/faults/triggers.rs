@@ -1,4 +1,4 @@
-//! What faults wait for: a time, or that something has happened so many times.
+//! Fault triggers, which fire at a given time or after a given number of events.
 
 use std::collections::BTreeMap;
 
@@ -9,48 +9,48 @@ use crate::kernel::time::SimTime;
 use super::fault::{Action, Trigger};
 use super::{Faults, Phase};
 use crate::sim::engine::AnyEngine;
-use crate::sim::interpret::Cause;
-use crate::sim::processes::impairment::Impairments;
+use crate::sim::interpret::EventCause;
+use crate::sim::processes::fault_state::NodeFlags;
 
-/// Faults that wait for something other than a time.
+/// The pending triggers that count events.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Triggers {
-    /// For a number of sends of a process.
-    sends: BTreeMap<NodeId, Sends>,
-    receipts: Occurrences,
-    writes: Occurrences,
-    effects: Occurrences,
-    marks: Occurrences,
+    /// Triggers that count the messages sent by each node.
+    sends: BTreeMap<NodeId, SendTriggers>,
+    receives: CountTriggers,
+    writes: CountTriggers,
+    effects: CountTriggers,
+    marks: CountTriggers,
 }
 
-/// Faults that wait for a process to have sent so many copies to others.
+/// The triggers that count one node's messages to other nodes.
 #[derive(Clone, Debug, Default)]
-struct Sends {
-    /// Copies that it may still send before the next of them strikes.
-    left: u64,
-    /// How many each waits for, ascending, and its place in the list.
-    waiting: Vec<(u64, u32)>,
+struct SendTriggers {
+    /// Number of messages that the node can send before the next trigger fires.
+    remaining: u64,
+    /// Pairs of threshold and fault index, sorted by threshold.
+    thresholds: Vec<(u64, u32)>,
 }
 
-/// Faults that wait for something to happen so many times, by the process at which it has to; `ALL` for any.
+/// Triggers that count one kind of event, keyed by node. `NodeId::ALL` matches any node.
 #[derive(Clone, Debug, Default)]
-struct Occurrences(BTreeMap<NodeId, Vec<Awaited>>);
+struct CountTriggers(BTreeMap<NodeId, Vec<Countdown>>);
 
 #[derive(Clone, Debug)]
-struct Awaited {
-    left: u64,
-    wanted: Option<String>,
+struct Countdown {
+    remaining: u64,
+    filter: Option<String>,
     fault: u32,
 }
 
-impl Occurrences {
-    fn add(&mut self, node: Option<NodeId>, count: u64, wanted: Option<&String>, fault: u32) {
+impl CountTriggers {
+    fn add(&mut self, node: Option<NodeId>, count: u64, filter: Option<&String>, fault: u32) {
         self.0
             .entry(node.unwrap_or(NodeId::ALL))
             .or_default()
-            .push(Awaited {
-                left: count.max(1),
-                wanted: wanted.cloned(),
+            .push(Countdown {
+                remaining: count.max(1),
+                filter: filter.cloned(),
                 fault,
             });
     }
@@ -59,153 +59,166 @@ impl Occurrences {
         self.0.is_empty()
     }
 
-    /// It has happened at `node` once more: the faults whose time has come.
-    fn count(&mut self, node: NodeId, is_it: impl Fn(&Option<String>) -> bool) -> Vec<u32> {
-        let mut due = Vec::new();
+    /// Counts one occurrence at `node` and returns the faults that it triggers.
+    fn count(&mut self, node: NodeId, is_match: impl Fn(&Option<String>) -> bool) -> Vec<u32> {
+        let mut triggered = Vec::new();
         for key in [node, NodeId::ALL] {
             let Some(all) = self.0.get_mut(&key) else {
                 continue;
             };
-            // The faults of a series wait for the same, which is looked for once.
-            let series = all.chunk_by_mut(|one, next| one.wanted == next.wanted);
-            for awaited in series.filter(|series| is_it(&series[0].wanted)).flatten() {
-                awaited.left -= 1;
-                if awaited.left == 0 {
-                    due.push(awaited.fault);
+            // The faults of a series share a filter, so evaluate it once per series.
+            let series = all.chunk_by_mut(|one, next| one.filter == next.filter);
+            for countdown in series
+                .filter(|series| is_match(&series[0].filter))
+                .flatten()
+            {
+                countdown.remaining -= 1;
+                if countdown.remaining == 0 {
+                    triggered.push(countdown.fault);
                 }
             }
-            all.retain(|awaited| awaited.left > 0);
+            all.retain(|countdown| countdown.remaining > 0);
             if all.is_empty() {
                 self.0.remove(&key);
             }
         }
-        due
+        triggered
     }
 }
 
 impl Faults {
-    /// Does a fault wait for messages to be received?
+    /// Returns whether any trigger counts received messages.
     #[inline]
-    pub(crate) fn await_receipts(&self) -> bool {
-        !self.triggers.receipts.is_empty()
+    pub(crate) fn counts_receives(&self) -> bool {
+        !self.triggers.receives.is_empty()
     }
 }
 
 impl AnyEngine<'_> {
-    /// Puts every fault where its trigger will find it.
-    pub(crate) fn plan_faults(&mut self) {
-        for row in self.faults.places() {
-            let fault = self.faults.list[row as usize].clone();
-            if let Action::Turn { node, behaviour } = fault.action {
-                let behaviours = &mut self.processes.impaired(node).behaviours;
-                let place = usize::from(behaviour);
-                behaviours.resize(behaviours.len().max(place + 1), fault.number);
-                behaviours[place] = fault.number;
+    /// Schedules the timed faults and registers the triggers of all others.
+    pub(crate) fn schedule_faults(&mut self) {
+        for index in self.faults.indexes() {
+            let fault = self.faults.list[index as usize].clone();
+            if let Action::Byzantine { node, behavior } = fault.action {
+                let behaviors = &mut self.processes.fault_state(node).behaviors;
+                let position = usize::from(behavior);
+                behaviors.resize(behaviors.len().max(position + 1), fault.number);
+                behaviors[position] = fault.number;
             }
-            if !self.concerns_us(&fault) {
+            if !self.affects_instance(&fault) {
                 continue;
             }
-            let since = self.since();
+            let since = self.start_time();
             let triggers = &mut self.faults.triggers;
             match &fault.trigger {
                 Trigger::Start => (),
-                Trigger::At(at) => {
-                    self.plan(Phase::Begin(row), SimTime::ZERO.after(*at).max(since))
-                }
+                Trigger::At(at) => self
+                    .schedule_fault_phase(Phase::Begin(index), SimTime::ZERO.after(*at).max(since)),
                 Trigger::AfterSends(node, copies) => {
-                    let Sends { left, waiting } = triggers.sends.entry(*node).or_default();
-                    let place = waiting.partition_point(|(count, _)| count <= copies);
-                    waiting.insert(place, (*copies, row));
-                    *left = waiting[0].0;
-                    self.processes.set(*node, Impairments::COUNTED, true);
+                    let SendTriggers {
+                        remaining,
+                        thresholds,
+                    } = triggers.sends.entry(*node).or_default();
+                    let position = thresholds.partition_point(|(count, _)| count <= copies);
+                    thresholds.insert(position, (*copies, index));
+                    *remaining = thresholds[0].0;
+                    self.processes.set(*node, NodeFlags::SEND_TRIGGER, true);
                 }
-                Trigger::AfterReceipts { node, kind, count } => {
-                    triggers.receipts.add(*node, *count, kind.as_ref(), row);
+                Trigger::AfterReceives { node, kind, count } => {
+                    triggers.receives.add(*node, *count, kind.as_ref(), index);
                 }
                 Trigger::AfterWrites(node, count) => {
-                    triggers.writes.add(Some(*node), *count, None, row);
+                    triggers.writes.add(Some(*node), *count, None, index);
                 }
                 Trigger::AfterEffects(node, count) => {
-                    triggers.effects.add(Some(*node), *count, None, row);
+                    triggers.effects.add(Some(*node), *count, None, index);
                 }
                 Trigger::OnMark { node, name, count } => {
-                    triggers.marks.add(*node, *count, Some(name), row);
+                    triggers.marks.add(*node, *count, Some(name), index);
                 }
             }
         }
     }
 
-    /// A write of the process is durable.
+    /// Counts a durable write and begins the faults that it triggers.
     #[inline]
-    pub(crate) fn count_write(&mut self, node: NodeId, cause: Cause) {
+    pub(crate) fn count_write(&mut self, node: NodeId, cause: EventCause) {
         if !self.faults.triggers.writes.is_empty() {
-            let due = self.faults.triggers.writes.count(node, |_| true);
-            self.begin_faults(due, cause.event);
+            let triggered = self.faults.triggers.writes.count(node, |_| true);
+            self.begin_faults(triggered, cause.event);
         }
     }
 
-    /// The process has carried out one more effect.
+    /// Counts an executed effect and begins the faults that it triggers.
     #[inline(always)]
-    pub(crate) fn count_effect(&mut self, node: NodeId, cause: Cause) {
+    pub(crate) fn count_effect(&mut self, node: NodeId, cause: EventCause) {
         if !self.faults.triggers.effects.is_empty() {
-            self.count_awaited_effect(node, cause);
+            self.count_effect_slow(node, cause);
         }
     }
 
     #[cold]
-    fn count_awaited_effect(&mut self, node: NodeId, cause: Cause) {
+    fn count_effect_slow(&mut self, node: NodeId, cause: EventCause) {
         if self.processes.is_up(node) {
-            let due = self.faults.triggers.effects.count(node, |_| true);
-            self.begin_faults(due, cause.event);
+            let triggered = self.faults.triggers.effects.count(node, |_| true);
+            self.begin_faults(triggered, cause.event);
         }
     }
 
-    /// The process has left a mark.
+    /// Counts a mark and begins the faults that it triggers.
     pub(crate) fn count_mark(&mut self, node: NodeId, name: &str, event: u64) {
-        if self.faults.has_aims() {
-            self.faults.left_mark(node, name);
+        if self.faults.has_mark_targets() {
+            self.faults.record_mark(node, name);
         }
         if !self.faults.triggers.marks.is_empty() {
-            let is_it = |wanted: &Option<String>| wanted.as_deref() == Some(name);
-            let due = self.faults.triggers.marks.count(node, is_it);
-            self.begin_faults(due, event);
+            let is_match = |filter: &Option<String>| filter.as_deref() == Some(name);
+            let triggered = self.faults.triggers.marks.count(node, is_match);
+            self.begin_faults(triggered, event);
         }
     }
 
-    /// The process has received and handled a message of this summary.
-    pub(crate) fn count_receipt(&mut self, node: NodeId, summary: &str, event: u64) {
-        let is_it = |kind: &Option<String>| is_of_kind(&summary, kind.as_slice());
-        let due = self.faults.triggers.receipts.count(node, is_it);
-        self.begin_faults(due, event);
+    /// Counts a handled message with the given summary and begins the faults that it triggers.
+    pub(crate) fn count_receive(&mut self, node: NodeId, summary: &str, event: u64) {
+        let is_match = |kind: &Option<String>| is_of_kind(&summary, kind.as_slice());
+        let triggered = self.faults.triggers.receives.count(node, is_match);
+        self.begin_faults(triggered, event);
     }
 
-    /// Of so many copies to others that a process sends, how many go out before a fault begins; none if no fault waits for them.
+    /// Counts a send to `others` other nodes. If a trigger fires during the send, returns the number of copies that go
+    /// out before it.
     pub(crate) fn sends_before_fault(&mut self, node: NodeId, others: u64) -> Option<u64> {
-        if !self.processes.has(node, Impairments::COUNTED) {
+        if !self.processes.has(node, NodeFlags::SEND_TRIGGER) {
             return None;
         }
-        let Sends { left, .. } = self.faults.triggers.sends.get_mut(&node)?;
-        if others == 0 || *left > others {
-            *left -= others;
+        let SendTriggers { remaining, .. } = self.faults.triggers.sends.get_mut(&node)?;
+        if others == 0 || *remaining > others {
+            *remaining -= others;
             return None;
         }
-        Some(std::mem::take(left))
+        Some(std::mem::take(remaining))
     }
 
-    /// A process has sent as many copies as a fault waits for.
+    /// Begins the faults whose send threshold the node has just reached.
     pub(crate) fn begin_faults_after_sends(&mut self, node: NodeId, cause: u64) {
-        let Some(Sends { left, waiting }) = self.faults.triggers.sends.get_mut(&node) else {
+        let Some(SendTriggers {
+            remaining,
+            thresholds,
+        }) = self.faults.triggers.sends.get_mut(&node)
+        else {
             return;
         };
-        let (sent, _) = waiting[0];
-        let due = waiting.partition_point(|(count, _)| *count == sent);
-        let due: Vec<u32> = waiting.drain(..due).map(|(_, fault)| fault).collect();
-        if let Some((count, _)) = waiting.first() {
-            *left = count - sent;
+        let (sent, _) = thresholds[0];
+        let triggered = thresholds.partition_point(|(count, _)| *count == sent);
+        let triggered: Vec<u32> = thresholds
+            .drain(..triggered)
+            .map(|(_, fault)| fault)
+            .collect();
+        if let Some((count, _)) = thresholds.first() {
+            *remaining = count - sent;
         } else {
             self.faults.triggers.sends.remove(&node);
-            self.processes.set(node, Impairments::COUNTED, false);
+            self.processes.set(node, NodeFlags::SEND_TRIGGER, false);
         }
-        self.begin_faults(due, cause);
+        self.begin_faults(triggered, cause);
     }
 }

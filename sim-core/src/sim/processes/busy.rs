@@ -1,168 +1,174 @@
-//! Processes that are busy: paused, slow, or waiting for their disk. What happens to them meanwhile waits in order.
+//! Busy nodes. A node is busy while it is paused, processing an event slowly or blocked on its disk. Events that arrive
+//! in the meantime wait in a FIFO backlog.
 
 use std::collections::VecDeque;
 
 use crate::kernel::id::NodeId;
 use crate::kernel::time::SimTime;
 
-use super::impairment::Impairments;
-use crate::sim::cluster::PlainEffect;
+use super::fault_state::NodeFlags;
+use crate::sim::cluster::ErasedEffect;
 use crate::sim::engine::AnyEngine;
-use crate::sim::interpret::Cause;
-use crate::sim::schedule::Due;
+use crate::sim::interpret::EventCause;
+use crate::sim::schedule::ScheduledEvent;
 
-/// What a process is busy with.
+/// The work that a node has in progress.
 #[derive(Clone, Debug, Default)]
 pub(crate) enum Work {
-    /// Nothing.
+    /// No work is in progress.
     #[default]
     Idle,
-    /// It works on an event, whose handler is called at this time.
-    Handling(Waiting, u64),
-    /// It waits for its disk until this time: the first effect is the write.
-    Writing(VecDeque<PlainEffect>, Cause, u64),
+    /// The node is processing an input. The handler runs at the given time, in nanoseconds.
+    Handling(PendingInput, u64),
+    /// The node is blocked on its disk until the given time, in nanoseconds. The first effect is the write.
+    Writing(VecDeque<ErasedEffect>, EventCause, u64),
 }
 
-/// Something that has happened to a process that was busy.
+/// An input that is waiting for a busy node.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Waiting {
-    /// A message has arrived, or a timer has run out.
-    Event(Due),
-    /// A job was due that has asked it so often before.
+pub(crate) enum PendingInput {
+    /// A message arrival or a timer expiry.
+    Event(ScheduledEvent),
+    /// A workload request, given by its job index and request index.
     Job(u32, u64),
-    /// Somebody outside has asked for something: its row and its hash.
+    /// An external request, given by its slot and hash.
     Request(u32, u64),
 }
 
 impl AnyEngine<'_> {
-    /// Something happens to a process that is busy or slow.
-    pub(crate) fn wait_or_work(&mut self, node: NodeId, what: Waiting) {
-        if self.processes.has(node, Impairments::BUSY) {
-            self.processes.waiting += 1;
-            self.processes.impaired(node).backlog.push_back(what);
+    /// Queues an input if the node is busy, and otherwise starts processing it.
+    pub(crate) fn enqueue_or_process(&mut self, node: NodeId, input: PendingInput) {
+        if self.processes.has(node, NodeFlags::BUSY) {
+            self.processes.pending_inputs += 1;
+            self.processes.fault_state(node).backlog.push_back(input);
         } else {
-            self.begin(node, what);
+            self.start_processing(node, input);
         }
     }
 
-    /// The process turns to something: at once, or when it has worked on it long enough.
-    fn begin(&mut self, node: NodeId, what: Waiting) {
-        // A timer that was stopped meanwhile is no work.
-        let is_stopped =
-            matches!(what, Waiting::Event(Due::Timer(row)) if !self.timers.is_armed(row));
-        let is_work = self.processes.is_up(node) && !is_stopped;
-        let (now, key) = (self.schedule.now(), self.processes.keys.processing);
-        let impaired = self.processes.impaired(node);
-        let slow = impaired.slow.last_mut().filter(|_| is_work);
-        let Some(((processing, worked), fault)) = slow else {
-            return self.take(node, what);
+    /// Starts processing an input. The handler runs immediately, or after the processing time if the node is slow.
+    fn start_processing(&mut self, node: NodeId, input: PendingInput) {
+        // A timer that was canceled in the meantime takes no processing time.
+        let is_canceled = matches!(input, PendingInput::Event(ScheduledEvent::Timer(slot)) if !self.timers.is_armed(slot));
+        let takes_time = self.processes.is_up(node) && !is_canceled;
+        let (now, key) = (self.scheduler.now(), self.processes.keys.processing);
+        let state = self.processes.fault_state(node);
+        let slow = state.slow.last_mut().filter(|_| takes_time);
+        let Some(((processing, ordinal), fault)) = slow else {
+            return self.dispatch_input(node, input);
         };
-        let draws = key.at(u64::from(node.0), u64::from(*worked));
+        let draws = key.at(u64::from(node.0), u64::from(*ordinal));
         let at = now.after(processing.sample(draws, 0));
-        *worked += 1;
-        impaired.work = Work::Handling(what, at.as_nanos());
-        self.processes.waiting += 1;
-        self.fire(fault, self.journal.events());
-        self.be_busy(node, at);
+        *ordinal += 1;
+        state.work = Work::Handling(input, at.as_nanos());
+        self.processes.pending_inputs += 1;
+        self.fire_fault(fault, self.event_log.last_event());
+        self.set_busy_until(node, at);
     }
 
-    /// The process takes what has happened to it a while ago.
-    fn take(&mut self, node: NodeId, what: Waiting) {
-        match what {
-            Waiting::Event(Due::Timer(row)) => self.expire(node, row),
-            Waiting::Event(message) => self.arrive(node, message),
-            Waiting::Job(row, n) => self.ask_job(node, row, n),
-            Waiting::Request(row, hash) => self.requested(node, row, hash),
+    /// Dispatches a delayed input.
+    fn dispatch_input(&mut self, node: NodeId, input: PendingInput) {
+        match input {
+            PendingInput::Event(ScheduledEvent::Timer(slot)) => self.fire_timer(node, slot),
+            PendingInput::Event(message) => self.arrive(node, message),
+            PendingInput::Job(slot, n) => self.issue_job_request(node, slot, n),
+            PendingInput::Request(slot, hash) => self.deliver_request(node, slot, hash),
         }
     }
 
-    /// The effects of a handler wait for the write that comes first.
+    /// Blocks a node until `at`, when the write at the front of `effects` becomes durable.
     pub(crate) fn wait_for_disk(
         &mut self,
         node: NodeId,
-        effects: VecDeque<PlainEffect>,
-        cause: Cause,
+        effects: VecDeque<ErasedEffect>,
+        cause: EventCause,
         at: SimTime,
     ) {
-        self.processes.waiting += 1;
-        self.processes.impaired(node).work = Work::Writing(effects, cause, at.as_nanos());
-        self.be_busy(node, at);
+        self.processes.pending_inputs += 1;
+        self.processes.fault_state(node).work = Work::Writing(effects, cause, at.as_nanos());
+        self.set_busy_until(node, at);
     }
 
-    /// The process takes nothing else before `at`.
-    fn be_busy(&mut self, node: NodeId, at: SimTime) {
-        self.processes.set(node, Impairments::BUSY, true);
-        self.schedule.push(at, node, Due::Resume);
+    /// Marks a node as busy and schedules it to resume at `at`.
+    fn set_busy_until(&mut self, node: NodeId, at: SimTime) {
+        self.processes.set(node, NodeFlags::BUSY, true);
+        self.scheduler.push(at, node, ScheduledEvent::Resume);
     }
 
-    /// A busy process may have done what it was busy with: it goes on until it is busy again, or has nothing left.
+    /// Completes a node's current work if it is due, then processes the backlog until it is empty or the node is busy
+    /// again.
     pub(crate) fn resume(&mut self, node: NodeId) {
-        let now = self.schedule.now().as_nanos();
+        let now = self.scheduler.now().as_nanos();
         let timers_first = self.processes.timers_first.contains(node);
         while self.processes.is_up(node) {
-            let Some(impaired) = self.processes.get_impaired_mut(node) else {
+            let Some(state) = self.processes.get_fault_state_mut(node) else {
                 return;
             };
-            if now < impaired.paused_until {
+            if now < state.paused_until {
                 return;
             }
-            if std::mem::take(&mut impaired.paused_until) > 0 && timers_first {
-                let is_timer = |what: &Waiting| matches!(what, Waiting::Event(Due::Timer(_)));
-                let waiting = std::mem::take(&mut impaired.backlog);
+            if std::mem::take(&mut state.paused_until) > 0 && timers_first {
+                let is_timer = |input: &PendingInput| {
+                    matches!(input, PendingInput::Event(ScheduledEvent::Timer(_)))
+                };
+                let backlog = std::mem::take(&mut state.backlog);
                 let (timers, others): (VecDeque<_>, VecDeque<_>) =
-                    waiting.into_iter().partition(is_timer);
-                impaired.backlog = timers;
-                impaired.backlog.extend(others);
+                    backlog.into_iter().partition(is_timer);
+                state.backlog = timers;
+                state.backlog.extend(others);
             }
-            match std::mem::take(&mut impaired.work) {
-                Work::Handling(what, until) if until <= now => {
-                    self.processes.waiting -= 1;
-                    self.take(node, what);
+            match std::mem::take(&mut state.work) {
+                Work::Handling(input, until) if until <= now => {
+                    self.processes.pending_inputs -= 1;
+                    self.dispatch_input(node, input);
                 }
                 Work::Writing(effects, cause, until) if until <= now => {
-                    self.processes.waiting -= 1;
-                    self.carry_on(node, effects, cause);
-                    if self.inspects {
-                        self.inspect(node, cause.event);
+                    self.processes.pending_inputs -= 1;
+                    self.resume_effects(node, effects, cause);
+                    if self.checks_invariants {
+                        self.check_invariants(node, cause.event);
                     }
                 }
-                Work::Idle => match impaired.backlog.pop_front() {
-                    Some(what) => {
-                        self.processes.waiting -= 1;
-                        self.begin(node, what);
+                Work::Idle => match state.backlog.pop_front() {
+                    Some(input) => {
+                        self.processes.pending_inputs -= 1;
+                        self.start_processing(node, input);
                     }
-                    None => return self.processes.set(node, Impairments::BUSY, false),
+                    None => return self.processes.set(node, NodeFlags::BUSY, false),
                 },
-                // Not yet: another entry of the queue will tell.
+                // The work is not finished yet. A later `Resume` event will complete it.
                 work => {
-                    impaired.work = work;
+                    state.work = work;
                     return;
                 }
             }
         }
     }
 
-    /// A process crashes: what it was busy with is gone, and what waited for it finds it down.
-    pub(crate) fn abandon(&mut self, node: NodeId) {
-        let Some(impaired) = self.processes.get_impaired_mut(node) else {
+    /// Discards the current work of a node that has stopped, and dispatches its backlog, which is dropped because the
+    /// node is down.
+    pub(crate) fn discard_work(&mut self, node: NodeId) {
+        let Some(state) = self.processes.get_fault_state_mut(node) else {
             return;
         };
-        impaired.paused_until = 0;
-        let mut waiting = std::mem::take(&mut impaired.backlog);
-        let work = std::mem::take(&mut impaired.work);
-        self.processes.waiting -= waiting.len();
+        state.paused_until = 0;
+        let mut backlog = std::mem::take(&mut state.backlog);
+        let work = std::mem::take(&mut state.work);
+        self.processes.pending_inputs -= backlog.len();
         match work {
             Work::Idle => (),
-            Work::Handling(what, _) => {
-                self.processes.waiting -= 1;
-                waiting.push_front(what);
+            Work::Handling(input, _) => {
+                self.processes.pending_inputs -= 1;
+                backlog.push_front(input);
             }
             Work::Writing(effects, ..) => {
-                self.processes.waiting -= 1;
+                self.processes.pending_inputs -= 1;
                 self.drop_effects(node, effects);
             }
         }
-        self.processes.set(node, Impairments::BUSY, false);
-        waiting.into_iter().for_each(|what| self.take(node, what));
+        self.processes.set(node, NodeFlags::BUSY, false);
+        backlog
+            .into_iter()
+            .for_each(|input| self.dispatch_input(node, input));
     }
 }

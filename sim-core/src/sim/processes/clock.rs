@@ -1,64 +1,66 @@
-//! The clocks of a process, against virtual time. A process reads its own, and its timers run on the monotonic one.
+//! Per-node clocks with skew and drift. A node reads only its local clocks, and its timers use the monotonic one.
 
-use crate::kernel::time::{LocalTime, SimTime, Span};
+use crate::kernel::time::{LocalTime, SimDuration, SimTime};
 
-use super::impairment::InForce;
+use super::fault_state::ActiveFaults;
 
-/// The clocks of a process, against virtual time.
+/// The wall clock and the monotonic clock of a node, as functions of virtual time.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Clock {
-    /// How far the wall clock is ahead, in ns, its steps included.
-    pub(crate) ahead: i64,
-    /// How much faster both clocks run, in millionths: above −1,000,000, so that they never stand.
+pub(crate) struct NodeClock {
+    /// Offset of the wall clock from the monotonic clock in nanoseconds, including steps.
+    pub(crate) offset: i64,
+    /// Drift rate of both clocks in parts per million. Greater than −1,000,000, so the clocks never stop.
     ppm: i64,
-    /// When that changed last.
+    /// Time of the last change of the drift rate.
     since: SimTime,
-    /// What the monotonic clock showed then, in ns.
-    shown: i64,
-    /// The faults behind that.
+    /// Reading of the monotonic clock at `since`, in nanoseconds.
+    base_reading: i64,
+    /// The active skew and drift faults.
     pub(crate) skews: Vec<u32>,
-    pub(crate) drifts: InForce<i64>,
+    pub(crate) drifts: ActiveFaults<i64>,
 }
 
-impl Clock {
-    /// The monotonic clock at `now`.
+impl NodeClock {
+    /// Returns the reading of the monotonic clock at `now`.
     pub(crate) fn monotonic(&self, now: SimTime) -> LocalTime {
-        let passed = i128::from(now.as_nanos()) - i128::from(self.since.as_nanos());
-        let gained = (passed * i128::from(self.ppm)).div_euclid(1_000_000);
-        local(i128::from(self.shown) + passed + gained)
+        let elapsed = i128::from(now.as_nanos()) - i128::from(self.since.as_nanos());
+        let drift = (elapsed * i128::from(self.ppm)).div_euclid(1_000_000);
+        local(i128::from(self.base_reading) + elapsed + drift)
     }
 
-    /// From now on both clocks run as fast as the drifts in force say, all of them together.
-    pub(crate) fn runs(&mut self, now: SimTime) {
-        self.shown = self.monotonic(now).as_nanos();
+    /// Sets the drift rate to the sum of the active drift faults, starting at `now`.
+    pub(crate) fn update_drift_rate(&mut self, now: SimTime) {
+        self.base_reading = self.monotonic(now).as_nanos();
         let sum = self.drifts.iter().map(|(ppm, _)| *ppm);
         let ppm = sum.fold(0, i64::saturating_add);
         (self.since, self.ppm) = (now, ppm.max(-999_999));
     }
 
-    /// The wall clock at `now`.
+    /// Returns the reading of the wall clock at `now`.
     pub(crate) fn wall(&self, now: SimTime) -> LocalTime {
-        local(i128::from(self.monotonic(now).as_nanos()) + i128::from(self.ahead))
+        local(i128::from(self.monotonic(now).as_nanos()) + i128::from(self.offset))
     }
 
-    /// The first moment at which the monotonic clock has advanced by `span`.
-    pub(crate) fn after(&self, now: SimTime, span: Span) -> SimTime {
+    /// Returns the earliest virtual time at which the monotonic clock has advanced by `duration`.
+    pub(crate) fn after(&self, now: SimTime, duration: SimDuration) -> SimTime {
         if self.ppm == 0 {
-            return now.after(span);
+            return now.after(duration);
         }
-        let target = i128::from(self.monotonic(now).as_nanos()) + i128::from(span.as_nanos());
+        let target = i128::from(self.monotonic(now).as_nanos()) + i128::from(duration.as_nanos());
         let rate = 1_000_000 + i128::from(self.ppm);
-        // It has gained floor(t · rate / 10^6) in t: the least t with at least what is missing is the ceiling.
-        let missing = target - i128::from(self.shown);
-        let passed = (missing * 1_000_000 + rate - 1).div_euclid(rate);
-        let at = i128::from(self.since.as_nanos()) + passed;
+        // The clock advances by floor(t · rate / 10^6) in time t, so round up to get the smallest sufficient t.
+        let remaining = target - i128::from(self.base_reading);
+        let elapsed = (remaining * 1_000_000 + rate - 1).div_euclid(rate);
+        let at = i128::from(self.since.as_nanos()) + elapsed;
         SimTime::from_nanos(u64::try_from(at).unwrap_or(u64::MAX)).max(now)
     }
 }
 
 fn local(nanos: i128) -> LocalTime {
     let clamped = nanos.clamp(i128::from(i64::MIN), i128::from(i64::MAX));
-    LocalTime::from_nanos(i64::try_from(clamped).expect("it was clamped"))
+    LocalTime::from_nanos(
+        i64::try_from(clamped).expect("the value was clamped to the range of i64"),
+    )
 }
 
 #[cfg(test)]
@@ -66,31 +68,37 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_timer_runs_out_when_the_drifting_clock_says_so() {
+    fn timer_deadline_follows_drifting_clock() {
         for ppm in [-999_999, -200_000, -1, 0, 1, 300, 1_000_000] {
-            let mut clock = Clock {
+            let mut clock = NodeClock {
                 ppm: 50,
-                ..Clock::default()
+                ..NodeClock::default()
             };
             clock.drifts.add(ppm, 0);
-            clock.runs(SimTime::from_nanos(5));
-            for (now, span) in [(5, 1), (7, 1_000_000), (123_456_789, 999)] {
-                let (now, span) = (SimTime::from_nanos(now), Span::from_nanos(span));
-                let due = clock.monotonic(now).after(span);
-                let at = clock.after(now, span);
-                assert!(clock.monotonic(at) >= due, "{ppm}: not yet");
+            clock.update_drift_rate(SimTime::from_nanos(5));
+            for (now, duration) in [(5, 1), (7, 1_000_000), (123_456_789, 999)] {
+                let (now, duration) = (SimTime::from_nanos(now), SimDuration::from_nanos(duration));
+                let due = clock.monotonic(now).after(duration);
+                let at = clock.after(now, duration);
+                assert!(
+                    clock.monotonic(at) >= due,
+                    "{ppm}: the timer fires too early"
+                );
                 let before = SimTime::from_nanos(at.as_nanos() - 1);
-                assert!(clock.monotonic(before) < due, "{ppm}: it was due before");
+                assert!(
+                    clock.monotonic(before) < due,
+                    "{ppm}: the timer fires too late"
+                );
             }
         }
     }
 
     #[test]
-    fn only_the_wall_clock_is_set() {
-        let clock = Clock {
-            ahead: -500,
+    fn offset_affects_only_the_wall_clock() {
+        let clock = NodeClock {
+            offset: -500,
             ppm: 10,
-            ..Clock::default()
+            ..NodeClock::default()
         };
         let now = SimTime::from_nanos(1_000_000);
         assert_eq!(clock.monotonic(now).as_nanos(), 1_000_010);

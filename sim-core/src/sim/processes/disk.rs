@@ -1,146 +1,164 @@
-//! The disk of a process: how long a write takes, and what it is worth after a crash.
+//! The disk model: write latency, write failures and data loss on a crash.
 
 use std::collections::VecDeque;
 
 use crate::kernel::id::NodeId;
 use crate::kernel::random::{Probability, Sampler};
-use crate::kernel::time::{SimTime, Span};
-use crate::trace::What;
+use crate::kernel::time::{SimDuration, SimTime};
+use crate::trace::TraceEventKind;
 
-use super::impairment::{Impairments, InForce};
-use crate::sim::cluster::Value;
+use super::fault_state::{ActiveFaults, NodeFlags};
+use crate::sim::cluster::ValueRef;
 use crate::sim::engine::AnyEngine;
-use crate::sim::interpret::Cause;
-use crate::sim::journal::EventKind;
-use crate::sim::live::Output;
+use crate::sim::event_log::EventKind;
+use crate::sim::interpret::EventCause;
+use crate::sim::real_time::Output;
 
-/// When a write is durable.
-pub(crate) enum Written {
-    /// Now.
+/// The result of starting a write.
+pub(crate) enum WriteStatus {
+    /// The write is durable immediately.
     Durable,
-    /// At this time.
-    At(SimTime),
-    /// It has failed, and the process has stopped.
-    Never,
+    /// The write becomes durable at the given time.
+    DurableAt(SimTime),
+    /// The write failed and the node has crashed.
+    Failed,
 }
 
-/// What is bad about the disk of a process.
+/// The active disk faults of a node.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct DiskFlaws {
-    pub(crate) latency: InForce<Sampler>,
-    pub(crate) loses: InForce<u32>,
-    pub(crate) tears: InForce<()>,
-    pub(crate) full: InForce<u64>,
-    pub(crate) fails: InForce<Probability>,
-    /// Bytes written since it turned bad.
+pub(crate) struct DiskFaults {
+    pub(crate) latency: ActiveFaults<Sampler>,
+    pub(crate) lost_writes: ActiveFaults<u32>,
+    pub(crate) torn_writes: ActiveFaults<()>,
+    pub(crate) full: ActiveFaults<u64>,
+    pub(crate) write_failures: ActiveFaults<Probability>,
+    /// Bytes written since the first disk fault began.
     pub(crate) used: u64,
-    /// Writes that are said to be durable and are not, by their rows.
+    /// Slots of the writes that have been acknowledged but are not durable yet.
     pub(crate) unsynced: VecDeque<u32>,
 }
 
-impl DiskFlaws {
-    /// How many of the last writes a crash would lose.
-    fn at_risk(&self) -> usize {
-        let lost = self.loses.iter().map(|(count, _)| *count as usize).max();
-        lost.unwrap_or(0).max(usize::from(!self.tears.is_empty()))
+impl DiskFaults {
+    /// Returns the number of recent writes that a crash would lose.
+    fn writes_at_risk(&self) -> usize {
+        let lost = self
+            .lost_writes
+            .iter()
+            .map(|(count, _)| *count as usize)
+            .max();
+        lost.unwrap_or(0)
+            .max(usize::from(!self.torn_writes.is_empty()))
     }
 }
 
 impl AnyEngine<'_> {
-    /// The process writes to its disk. A write that fails stops the process.
-    pub(crate) fn write(&mut self, node: NodeId, write: u32, hash: u64, cause: Cause) -> Written {
+    /// Starts a disk write. A failed write crashes the node.
+    pub(crate) fn write(
+        &mut self,
+        node: NodeId,
+        write: u32,
+        hash: u64,
+        cause: EventCause,
+    ) -> WriteStatus {
         let event = self.event(EventKind::Persist, node, hash);
-        self.note(event, cause.event, node, |text| {
-            What::Persist(text(Value::Write(write)))
+        self.trace_event(event, cause.event, node, |text| {
+            TraceEventKind::Persist(text(ValueRef::Write(write)))
         });
         let ordinal = self.processes.next_write(node);
-        if !self.processes.has(node, Impairments::DISK) {
-            return Written::Durable;
+        if !self.processes.has(node, NodeFlags::DISK) {
+            return WriteStatus::Durable;
         }
         let key = self.processes.keys.storage;
         let draws = key.at(u64::from(node.0), u64::from(ordinal));
-        let size = self.cluster.value(Value::Write(write)).size() as u64;
-        let disk = &mut self.processes.impaired(node).disk;
+        let size = self.cluster.value(ValueRef::Write(write)).size() as u64;
+        let disk = &mut self.processes.fault_state(node).disk;
         let used = disk.used + size;
-        let failing = disk.fails.iter().find(|(p, _)| draws.chance(0, **p));
+        let failing = disk
+            .write_failures
+            .iter()
+            .find(|(p, _)| draws.chance(0, **p));
         let failing = failing.map(|(_, fault)| fault);
         let full = disk.full.iter().find(|(capacity, _)| used > **capacity);
         if let Some(fault) = failing.or(full.map(|(_, fault)| fault)) {
-            // There is no way past the barrier: a process that cannot store stops.
-            self.cluster.free(Value::Write(write));
+            // A write is a barrier for later effects, so a node that cannot persist it must stop.
+            self.cluster.free(ValueRef::Write(write));
             self.crash(node, fault, event);
-            return Written::Never;
+            return WriteStatus::Failed;
         }
         disk.used = used;
         let Some((latency, fault)) = disk.latency.last() else {
-            return Written::Durable;
+            return WriteStatus::Durable;
         };
-        let took = latency.sample(draws, 1);
-        self.fire(fault, event);
-        if took == Span::ZERO {
-            return Written::Durable;
+        let delay = latency.sample(draws, 1);
+        self.fire_fault(fault, event);
+        if delay == SimDuration::ZERO {
+            return WriteStatus::Durable;
         }
-        Written::At(self.schedule.now().after(took))
+        WriteStatus::DurableAt(self.scheduler.now().after(delay))
     }
 
-    /// A write has become durable, or so the disk says.
-    pub(crate) fn durable(&mut self, node: NodeId, write: u32, cause: Cause) {
+    /// Completes a write that the disk has acknowledged. A faulty disk can still lose it.
+    pub(crate) fn complete_write(&mut self, node: NodeId, write: u32, cause: EventCause) {
         if !self.processes.is_up(node) {
-            self.cluster.free(Value::Write(write));
+            self.cluster.free(ValueRef::Write(write));
             return;
         }
-        self.journal.counters_mut().writes += 1;
-        if self.processes.has(node, Impairments::DISK) {
-            self.processes.impaired(node).disk.unsynced.push_back(write);
-            self.sync(node);
+        self.event_log.counters_mut().writes += 1;
+        if self.processes.has(node, NodeFlags::DISK) {
+            self.processes
+                .fault_state(node)
+                .disk
+                .unsynced
+                .push_back(write);
+            self.sync_disk(node);
         } else {
-            self.apply(node, write);
+            self.apply_write(node, write);
         }
         self.count_write(node, cause);
     }
 
-    /// What no crash can lose any more is on the disk for certain.
-    pub(crate) fn sync(&mut self, node: NodeId) {
-        while let Some(impaired) = self.processes.get_impaired_mut(node) {
-            let disk = &mut impaired.disk;
-            if disk.unsynced.len() <= disk.at_risk() {
+    /// Applies the acknowledged writes that a crash can no longer lose.
+    pub(crate) fn sync_disk(&mut self, node: NodeId) {
+        while let Some(state) = self.processes.get_fault_state_mut(node) {
+            let disk = &mut state.disk;
+            if disk.unsynced.len() <= disk.writes_at_risk() {
                 return;
             }
             if let Some(write) = disk.unsynced.pop_front() {
-                self.apply(node, write);
+                self.apply_write(node, write);
             }
         }
     }
 
-    /// The write is on the disk, and in the database outside if there is one.
-    fn apply(&mut self, node: NodeId, write: u32) {
-        if let Some(live) = &mut self.live {
-            let bytes = self.cluster.value(Value::Write(write)).encode();
-            live.did(Output::Wrote(node, bytes));
+    /// Applies a write to the disk. In real-time mode, also emits it for the external store.
+    fn apply_write(&mut self, node: NodeId, write: u32) {
+        if let Some(real_time) = &mut self.real_time {
+            let bytes = self.cluster.value(ValueRef::Write(write)).encode();
+            real_time.push_output(Output::Wrote(node, bytes));
         }
-        self.cluster.apply(node, write);
+        self.cluster.apply_write(node, write);
     }
 
-    /// A crash shows what a bad disk is worth: the last writes are gone.
+    /// Discards a node's unsynced writes after a crash.
     pub(crate) fn lose_writes(&mut self, node: NodeId, event: u64) {
-        let Some(impaired) = self.processes.get_impaired_mut(node) else {
+        let Some(state) = self.processes.get_fault_state_mut(node) else {
             return;
         };
-        let disk = &mut impaired.disk;
+        let disk = &mut state.disk;
         let lost = std::mem::take(&mut disk.unsynced);
         if lost.is_empty() {
             return;
         }
-        // Each fault that promised too much lost as many as it was worth; a torn write is one.
-        let loses = disk.loses.iter();
-        let lies = loses.map(|(count, fault)| (lost.len().min(*count as usize), fault));
-        let tears = disk.tears.iter().map(|(_, fault)| (1, fault));
-        let blamed: Vec<(usize, u32)> = lies.chain(tears).collect();
+        // Each lost-write fault fires once per write that it lost. A torn-write fault fires once.
+        let loses = disk.lost_writes.iter();
+        let lost_counts = loses.map(|(count, fault)| (lost.len().min(*count as usize), fault));
+        let tears = disk.torn_writes.iter().map(|(_, fault)| (1, fault));
+        let responsible: Vec<(usize, u32)> = lost_counts.chain(tears).collect();
         for write in lost {
-            self.cluster.free(Value::Write(write));
+            self.cluster.free(ValueRef::Write(write));
         }
-        for (count, fault) in blamed {
-            (0..count).for_each(|_| self.fire(fault, event));
+        for (count, fault) in responsible {
+            (0..count).for_each(|_| self.fire_fault(fault, event));
         }
     }
 }

@@ -1,73 +1,78 @@
-//! What an impaired process sees: clocks that are not true, and what the adversary has decided for it; and
-//! which of its faults made a difference.
+//! Exposes clock faults, brownouts and Byzantine behaviors to a handler, and determines afterward which of them had an
+//! effect.
 
 use crate::kernel::env::Adversary;
 use crate::kernel::id::NodeId;
-use crate::kernel::time::{SimTime, Span};
-use crate::trace::What;
+use crate::kernel::time::{SimDuration, SimTime};
+use crate::trace::TraceEventKind;
 
 use crate::sim::engine::AnyEngine;
-use crate::sim::interpret::Cause;
-use crate::sim::journal::EventKind;
+use crate::sim::event_log::EventKind;
+use crate::sim::interpret::EventCause;
 
 impl AnyEngine<'_> {
-    /// The process reads its own clocks, and is in the hands of the adversary.
+    /// Sets up the environment with the node's local clocks, adversary state and brownout factor.
     #[cold]
-    pub(crate) fn show_impairments(&mut self, node: NodeId) {
-        let (now, key) = (self.schedule.now(), self.processes.keys.adversary);
-        let (env, impaired) = (&mut self.step.env, self.processes.impaired(node));
-        env.monotonic = impaired.clock.monotonic(now);
-        env.now = impaired.clock.wall(now);
+    pub(crate) fn expose_faults(&mut self, node: NodeId) {
+        let (now, key) = (self.scheduler.now(), self.processes.keys.adversary);
+        let (env, state) = (&mut self.step.env, self.processes.fault_state(node));
+        env.monotonic = state.clock.monotonic(now);
+        env.now = state.clock.wall(now);
         env.adversary = Adversary {
-            active: impaired.active,
-            struck: 0,
+            active: state.active_behaviors,
+            fired: 0,
             key: Some(key),
-            made: impaired.adversary_choices,
+            choice_count: state.adversary_choices,
         };
-        env.looks = Default::default();
-        env.pace = impaired.pace.last().map(|(permille, _)| *permille);
+        env.reads = Default::default();
+        env.slowdown_permille = state.brownouts.last().map(|(permille, _)| *permille);
     }
 
-    /// When a timer runs out that a process with a drifting clock arms now.
+    /// Returns the expiry time of a timer that a node with a drifting clock arms now.
     #[cold]
-    pub(crate) fn by_its_clock(&mut self, node: NodeId, span: Span, event: u64) -> SimTime {
-        let clock = self.processes.impaired(node).clock.clone();
+    pub(crate) fn local_timer_deadline(
+        &mut self,
+        node: NodeId,
+        duration: SimDuration,
+        event: u64,
+    ) -> SimTime {
+        let clock = self.processes.fault_state(node).clock.clone();
         let drifts = clock.drifts.iter();
-        drifts.for_each(|(_, fault)| self.fire(fault, event));
-        clock.after(self.schedule.now(), span)
+        drifts.for_each(|(_, fault)| self.fire_fault(fault, event));
+        clock.after(self.scheduler.now(), duration)
     }
 
-    /// After a handler of an impaired process: which faults made a difference?
+    /// Fires the faults that influenced the handler that has just run.
     #[cold]
-    pub(crate) fn blame(&mut self, node: NodeId, cause: Cause) {
+    pub(crate) fn attribute_fault_effects(&mut self, node: NodeId, cause: EventCause) {
         let env = &mut self.step.env;
-        let (looks, adversary) = (env.looks, std::mem::take(&mut env.adversary));
-        env.pace = None;
-        let impaired = self.processes.impaired(node);
-        impaired.adversary_choices = adversary.made;
+        let (reads, adversary) = (env.reads, std::mem::take(&mut env.adversary));
+        env.slowdown_permille = None;
+        let state = self.processes.fault_state(node);
+        state.adversary_choices = adversary.choice_count;
         let mut fired = Vec::new();
-        if looks.wall > 0 {
-            fired.extend(&impaired.clock.skews);
+        if reads.wall > 0 {
+            fired.extend(&state.clock.skews);
         }
-        if looks.wall + looks.monotonic > 0 {
-            fired.extend(impaired.clock.drifts.iter().map(|(_, fault)| fault));
+        if reads.wall + reads.monotonic > 0 {
+            fired.extend(state.clock.drifts.iter().map(|(_, fault)| fault));
         }
-        if looks.times > 0 {
-            fired.extend(impaired.pace.last().map(|(_, fault)| fault));
+        if reads.durations > 0 {
+            fired.extend(state.brownouts.last().map(|(_, fault)| fault));
         }
         let deviated: Vec<u32> = (0..)
-            .zip(&impaired.behaviours)
-            .filter(|(bit, _)| adversary.struck >> bit & 1 == 1)
+            .zip(&state.behaviors)
+            .filter(|(bit, _)| adversary.fired >> bit & 1 == 1)
             .map(|(_, fault)| *fault)
             .collect();
         for fault in fired {
-            self.fire(fault, cause.event);
+            self.fire_fault(fault, cause.event);
         }
         for fault in deviated {
             let event = self.event(EventKind::Deviate, node, u64::from(fault));
-            self.note(event, cause.event, node, |_| What::Fault(fault));
-            self.fire(fault, event);
-            self.deviates(node, event);
+            self.trace_event(event, cause.event, node, |_| TraceEventKind::Fault(fault));
+            self.fire_fault(fault, event);
+            self.report_byzantine(node, event);
         }
     }
 }

@@ -1,84 +1,84 @@
-//! What the engine knows of each process: two bytes for all, and more for those who are impaired.
+//! The engine's per-node state. A healthy node takes two bytes, and only faulty nodes need more.
 
 pub(crate) mod busy;
 mod clock;
-mod crash;
 pub(crate) mod disk;
 mod environment;
-pub(crate) mod impairment;
+pub(crate) mod fault_state;
+mod lifecycle;
 
 use std::collections::BTreeMap;
 
 use crate::kernel::id::NodeId;
 use crate::kernel::property::Moment;
-use crate::kernel::random::{Key, Probability, Purpose};
+use crate::kernel::random::{DrawKey, Probability, Purpose};
 
-use crate::sim::faults::fault::Nodes;
-use crate::sim::live::Life;
-use crate::sim::schedule::Due;
-use crate::sim::wire::SECOND_DRAW;
-use impairment::{Impaired, Impairments, Omission};
+use crate::sim::faults::fault::NodeBitSet;
+use crate::sim::net::SECOND_DRAW;
+use crate::sim::real_time::BootState;
+use crate::sim::schedule::ScheduledEvent;
+use fault_state::{FaultState, NodeFlags, Omission};
 
-/// All processes.
+/// The status and fault state of all nodes.
 #[derive(Clone, Debug)]
 pub(crate) struct Processes {
-    /// Two bytes for each: all that a million sound ones cost here.
-    impairments: Vec<Impairments>,
-    /// How often each has been started before.
-    incarnations: SparseCounters,
-    /// How often each has written to its disk, in all its lives: the ordinal of the draws of a write.
-    writes: SparseCounters,
-    impaired: BTreeMap<NodeId, Impaired>,
-    /// Who is down.
+    /// Flags of each node. These two bytes are the only cost of a healthy node.
+    flags: Vec<NodeFlags>,
+    /// Number of previous boots of each node.
+    incarnations: LazyCounters,
+    /// Number of disk writes of each node across all incarnations, used as the ordinal for the draws of a write.
+    writes: LazyCounters,
+    fault_state: BTreeMap<NodeId, FaultState>,
+    /// Nodes that are down.
     down: BTreeMap<NodeId, Down>,
-    /// How much waits for processes that are busy, what they are busy with included.
-    waiting: usize,
-    keys: Keys,
-    /// Who takes timers first after a pause.
-    timers_first: Nodes,
+    /// Number of inputs that are queued or in progress at busy nodes.
+    pending_inputs: usize,
+    keys: NodeFaultKeys,
+    /// Nodes that process expired timers first after a pause.
+    timers_first: NodeBitSet,
 }
 
-/// A process that takes no step until it begins another life.
+/// The record of a node that is down.
 #[derive(Clone, Copy, Debug)]
 struct Down {
     since: Moment,
-    /// The number of the fault that did it.
+    /// Number of the responsible fault.
     fault: u32,
-    why: WhyDown,
+    reason: DownReason,
 }
 
-/// Why a process is down.
+/// The reason that a node is down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum WhyDown {
-    /// It has crashed.
+pub(crate) enum DownReason {
+    /// The node has crashed.
     Crashed,
-    /// It has left its group.
+    /// The node has left the group.
     Left,
-    /// It has never been there.
-    New,
+    /// The node has not joined yet.
+    NotJoined,
 }
 
-/// The keys of the draws that decide what befalls processes.
+/// Keys for the random draws of node faults.
 #[derive(Clone, Copy, Debug)]
-struct Keys {
-    omission: Key,
-    adversary: Key,
-    processing: Key,
-    storage: Key,
+struct NodeFaultKeys {
+    omission: DrawKey,
+    adversary: DrawKey,
+    processing: DrawKey,
+    storage: DrawKey,
 }
 
 impl Processes {
-    /// So many sound processes, in a run of this seed.
-    pub(crate) fn new(nodes: u32, seed: u64, timers_first: Nodes) -> Processes {
-        let key = |purpose| Key::new(seed, purpose);
+    /// Creates the state for `nodes` healthy nodes.
+    pub(crate) fn new(nodes: u32, seed: u64, timers_first: NodeBitSet) -> Processes {
+        let key = |purpose| DrawKey::new(seed, purpose);
         Processes {
-            impairments: vec![Impairments::default(); nodes as usize],
-            incarnations: SparseCounters::default(),
-            writes: SparseCounters::default(),
-            impaired: BTreeMap::new(),
+            flags: vec![NodeFlags::default(); nodes as usize],
+            incarnations: LazyCounters::default(),
+            writes: LazyCounters::default(),
+            fault_state: BTreeMap::new(),
             down: BTreeMap::new(),
-            waiting: 0,
-            keys: Keys {
+            pending_inputs: 0,
+            keys: NodeFaultKeys {
                 omission: key(Purpose::Omission),
                 adversary: key(Purpose::Adversary),
                 processing: key(Purpose::Processing),
@@ -90,143 +90,157 @@ impl Processes {
 
     #[inline]
     pub(crate) fn len(&self) -> usize {
-        self.impairments.len()
+        self.flags.len()
     }
 
-    /// Reads what will be needed when something happens to these processes.
-    pub(crate) fn prefetch(&self, next: &[(NodeId, Due)]) -> u32 {
-        let impairments = |(node, _): &(NodeId, Due)| self.impairments.get(node.index());
-        let seen = next.iter().filter_map(impairments);
-        seen.fold(0, |seen, impairments| seen ^ u32::from(impairments.bits()))
+    /// Loads the flags for the given upcoming events into the CPU cache.
+    pub(crate) fn prefetch(&self, next: &[(NodeId, ScheduledEvent)]) -> u32 {
+        let flags = |(node, _): &(NodeId, ScheduledEvent)| self.flags.get(node.index());
+        let checksum = next.iter().filter_map(flags);
+        checksum.fold(0, |checksum, flags| checksum ^ u32::from(flags.bits()))
     }
 
-    /// Has the process an impairment of one of these kinds?
+    /// Returns whether the node has any of the given flags.
     #[inline]
-    pub(crate) fn has(&self, node: NodeId, any: Impairments) -> bool {
-        self.impairments[node.index()].any(any)
+    pub(crate) fn has(&self, node: NodeId, any: NodeFlags) -> bool {
+        self.flags[node.index()].intersects(any)
     }
 
     #[inline]
     pub(crate) fn is_up(&self, node: NodeId) -> bool {
-        !self.has(node, Impairments::DOWN)
+        !self.has(node, NodeFlags::DOWN)
     }
 
-    /// Its impairments, a bit each.
-    pub(crate) fn impairment_bits(&self, node: NodeId) -> u16 {
-        self.impairments[node.index()].bits()
+    /// Returns the raw flag bits of a node.
+    pub(crate) fn flag_bits(&self, node: NodeId) -> u16 {
+        self.flags[node.index()].bits()
     }
 
-    /// Sets or clears an impairment.
-    pub(crate) fn set(&mut self, node: NodeId, kind: Impairments, is_so: bool) {
-        let impairments = &mut self.impairments[node.index()];
-        *impairments = if is_so {
-            impairments.with(kind)
+    /// Sets or clears a flag.
+    pub(crate) fn set(&mut self, node: NodeId, kind: NodeFlags, enabled: bool) {
+        let flags = &mut self.flags[node.index()];
+        *flags = if enabled {
+            flags.with(kind)
         } else {
-            impairments.without(kind)
+            flags.without(kind)
         };
     }
 
-    /// How much waits for processes that are busy, what they are busy with included.
+    /// Returns the number of inputs that are queued or in progress at busy nodes.
     #[inline]
-    pub(crate) const fn waiting(&self) -> usize {
-        self.waiting
+    pub(crate) const fn pending_inputs(&self) -> usize {
+        self.pending_inputs
     }
 
-    /// How often a process has been started before.
+    /// Returns the number of previous boots of a node.
     pub(crate) fn incarnation(&self, node: NodeId) -> u32 {
         self.incarnations.get(node)
     }
 
-    /// What is known of a process that is impaired, or is about to be.
-    pub(crate) fn impaired(&mut self, node: NodeId) -> &mut Impaired {
-        self.impaired.entry(node).or_default()
+    /// Returns the fault state of a node, creating it if necessary.
+    pub(crate) fn fault_state(&mut self, node: NodeId) -> &mut FaultState {
+        self.fault_state.entry(node).or_default()
     }
 
-    /// The same, if it ever was.
-    pub(crate) fn get_impaired(&self, node: NodeId) -> Option<&Impaired> {
-        self.impaired.get(&node)
+    /// Returns the fault state of a node, if it has ever had a fault.
+    pub(crate) fn get_fault_state(&self, node: NodeId) -> Option<&FaultState> {
+        self.fault_state.get(&node)
     }
 
-    /// The same, to change it.
-    pub(crate) fn get_impaired_mut(&mut self, node: NodeId) -> Option<&mut Impaired> {
-        self.impaired.get_mut(&node)
+    /// Returns the mutable fault state of a node, if it has ever had a fault.
+    pub(crate) fn get_fault_state_mut(&mut self, node: NodeId) -> Option<&mut FaultState> {
+        self.fault_state.get_mut(&node)
     }
 
-    /// Has no process ever been impaired?
-    pub(crate) fn never_impaired(&self) -> bool {
-        self.impaired.is_empty()
+    /// Returns whether no node has ever had any fault state.
+    pub(crate) fn never_faulty(&self) -> bool {
+        self.fault_state.is_empty()
     }
 
-    /// A process goes on after an earlier life: its draws do not begin anew.
-    pub(crate) fn restore_draws(&mut self, life: &Life) {
+    /// Restores the incarnation and the write ordinal of a restarted node, so that it does not repeat earlier draws.
+    pub(crate) fn restore_counters(&mut self, boot_state: &BootState) {
         let nodes = self.len();
-        *self.incarnations.get_mut(life.node, nodes) = life.incarnation;
-        *self.writes.get_mut(life.node, nodes) = life.draws_before();
+        *self.incarnations.get_mut(boot_state.node, nodes) = boot_state.incarnation;
+        *self.writes.get_mut(boot_state.node, nodes) = boot_state.first_ordinal();
     }
 
-    /// The process writes to its disk: which of its writes that is.
+    /// Returns the ordinal of a node's next write and increments the counter.
     pub(crate) fn next_write(&mut self, node: NodeId) -> u32 {
-        let writes = self.writes.get_mut(node, self.impairments.len());
+        let writes = self.writes.get_mut(node, self.flags.len());
         let ordinal = *writes;
         *writes = writes.wrapping_add(1);
         ordinal
     }
 
-    pub(crate) fn set_down(&mut self, node: NodeId, since: Moment, fault: u32, why: WhyDown) {
-        self.set(node, Impairments::DOWN, true);
-        self.down.insert(node, Down { since, fault, why });
+    pub(crate) fn mark_down(
+        &mut self,
+        node: NodeId,
+        since: Moment,
+        fault: u32,
+        reason: DownReason,
+    ) {
+        self.set(node, NodeFlags::DOWN, true);
+        self.down.insert(
+            node,
+            Down {
+                since,
+                fault,
+                reason,
+            },
+        );
     }
 
-    /// The process recovers, if it was this fault by which it had crashed. Gives how often it has been started before.
+    /// Marks a node as up if `fault` crashed it. Returns the new incarnation number.
     pub(crate) fn recover(&mut self, node: NodeId, fault: u32) -> Option<u32> {
-        let is_it = |down: &Down| down.why == WhyDown::Crashed && down.fault == fault;
+        let crashed_by_fault =
+            |down: &Down| down.reason == DownReason::Crashed && down.fault == fault;
         self.down
             .get(&node)
-            .is_some_and(is_it)
-            .then(|| self.set_up(node))
+            .is_some_and(crashed_by_fault)
+            .then(|| self.mark_up(node))
     }
 
-    /// The process joins its group, if it is no member. Gives how often it has been started before.
+    /// Marks a node as up if it is not a member. Returns the new incarnation number.
     pub(crate) fn join(&mut self, node: NodeId) -> Option<u32> {
-        let is_away = |down: &Down| down.why != WhyDown::Crashed;
+        let is_away = |down: &Down| down.reason != DownReason::Crashed;
         self.down
             .get(&node)
             .is_some_and(is_away)
-            .then(|| self.set_up(node))
+            .then(|| self.mark_up(node))
     }
 
-    /// The process begins its next life.
-    fn set_up(&mut self, node: NodeId) -> u32 {
+    /// Marks a node as up and returns its incarnation number, which increases unless this is the first boot.
+    fn mark_up(&mut self, node: NodeId) -> u32 {
         let before = self.down.remove(&node);
-        self.set(node, Impairments::DOWN, false);
-        if before.is_some_and(|down| down.why == WhyDown::New) {
+        self.set(node, NodeFlags::DOWN, false);
+        if before.is_some_and(|down| down.reason == DownReason::NotJoined) {
             return self.incarnation(node);
         }
-        let incarnation = self.incarnations.get_mut(node, self.impairments.len());
+        let incarnation = self.incarnations.get_mut(node, self.flags.len());
         *incarnation += 1;
         *incarnation
     }
 
-    /// The fault by which a process is down.
-    pub(crate) fn down_by(&self, node: NodeId) -> Option<u32> {
+    /// Returns the number of the fault that took a node down.
+    pub(crate) fn down_fault(&self, node: NodeId) -> Option<u32> {
         self.down.get(&node).map(|down| down.fault)
     }
 
-    /// Who has crashed and is down, and since when.
+    /// Returns the nodes that are down because of a crash, each with its crash event.
     pub(crate) fn crashed(&self) -> BTreeMap<NodeId, Moment> {
-        let crashed = |(_, down): &(&NodeId, &Down)| down.why == WhyDown::Crashed;
+        let crashed = |(_, down): &(&NodeId, &Down)| down.reason == DownReason::Crashed;
         let down = self.down.iter().filter(crashed);
         down.map(|(node, down)| (*node, down.since)).collect()
     }
 
-    /// The fault by which a process omits to send this copy, if it does.
-    pub(crate) fn omits_to_send(&self, from: NodeId, to: NodeId, ordinal: u64) -> Option<u32> {
+    /// Returns the number of the fault that causes a send omission of this copy, if any.
+    pub(crate) fn send_omission(&self, from: NodeId, to: NodeId, ordinal: u64) -> Option<u32> {
         let draws = (u64::from(from.0), ordinal);
-        self.omits(from, draws, to, |omission| omission.send)
+        self.omission_fault(from, draws, to, |omission| omission.send)
     }
 
-    /// The fault by which a process omits to receive this copy, if it does.
-    pub(crate) fn omits_to_receive(
+    /// Returns the number of the fault that causes a receive omission of this copy, if any.
+    pub(crate) fn receive_omission(
         &self,
         node: NodeId,
         sender: NodeId,
@@ -236,41 +250,42 @@ impl Processes {
             return None;
         }
         let draws = (u64::from(sender.0) | SECOND_DRAW, u64::from(ordinal));
-        self.omits(node, draws, node, |omission| omission.receive)
+        self.omission_fault(node, draws, node, |omission| omission.receive)
     }
 
-    /// The first of the faults of a process by which it omits a copy; each has a probability and a draw of its own.
-    fn omits(
+    /// Returns the first omission fault of a node that drops a copy. Each fault has its own probability and an
+    /// independent draw.
+    fn omission_fault(
         &self,
         node: NodeId,
-        (who, ordinal): (u64, u64),
+        (stream, ordinal): (u64, u64),
         receiver: NodeId,
         probability: impl Fn(&Omission) -> Probability,
     ) -> Option<u32> {
-        if !self.has(node, Impairments::OMITS) {
+        if !self.has(node, NodeFlags::OMITS) {
             return None;
         }
-        let omissions = &self.impaired.get(&node)?.omissions;
+        let omissions = &self.fault_state.get(&node)?.omissions;
         let mut omits = (0..)
             .zip(omissions.iter())
-            .filter(|(place, (omission, _))| {
-                let draws = self.keys.omission.at(who | place << 40, ordinal);
+            .filter(|(index, (omission, _))| {
+                let draws = self.keys.omission.at(stream | index << 40, ordinal);
                 draws.chance(receiver.0, probability(omission))
             });
         omits.next().map(|(_, (_, fault))| fault)
     }
 }
 
-/// Numbers of processes that are zero for most: they take no memory until one is not.
+/// Per-node counters that are allocated on the first write, because they are zero in most runs.
 #[derive(Clone, Debug, Default)]
-struct SparseCounters(Vec<u32>);
+struct LazyCounters(Vec<u32>);
 
-impl SparseCounters {
+impl LazyCounters {
     pub(crate) fn get(&self, node: NodeId) -> u32 {
         self.0.get(node.index()).copied().unwrap_or(0)
     }
 
-    /// The number of one of so many processes, to change it.
+    /// Returns a mutable reference to a node's counter. `nodes` is the cluster size.
     pub(crate) fn get_mut(&mut self, node: NodeId, nodes: usize) -> &mut u32 {
         if self.0.is_empty() {
             self.0 = vec![0; nodes];

@@ -1,4 +1,4 @@
-//! Virtual time, and what is due when.
+//! The virtual clock and the future event list.
 
 mod deferred;
 pub(crate) mod queue;
@@ -8,121 +8,121 @@ use std::rc::Rc;
 use crate::kernel::id::NodeId;
 use crate::kernel::time::SimTime;
 
-use crate::sim::wire::network::Network;
-use deferred::Deferred;
-use queue::{Entry, Queue};
+use crate::sim::net::model::NetworkModel;
+use deferred::DeferredEvents;
+use queue::{EventQueue, QueueEntry};
 
-/// What is due, as an entry of the queue says it: a kind of event and a row.
+/// A scheduled event, given by its kind and a slot or index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Due {
-    /// A copy of a message arrives.
+pub enum ScheduledEvent {
+    /// A message copy arrives.
     Message(u32),
-    /// A unicast message arrives, of which less is kept.
+    /// A unicast that is stored in compact form arrives.
     Unicast(u32),
-    /// A timer runs out.
+    /// A timer fires.
     Timer(u32),
-    /// A job of the workload asks for something.
+    /// A workload job issues a request.
     Job(u32),
     /// A fault begins, ends or flaps.
     Fault(u32),
-    /// A busy process may have done what it was busy with.
+    /// A busy node checks whether its current work is complete.
     Resume,
 }
 
-/// Bits of a handle that hold the row.
-const ROW_BITS: u32 = 29;
+/// Number of bits of a handle that hold the slot.
+const SLOT_BITS: u32 = 29;
 
-impl Due {
-    /// In 32 bits.
+impl ScheduledEvent {
+    /// Packs the event into a 32-bit handle.
     #[inline]
-    pub(crate) fn handle(self) -> u32 {
-        let (kind, row) = match self {
-            Due::Message(row) => (0, row),
-            Due::Unicast(row) => (1, row),
-            Due::Timer(row) => (2, row),
-            Due::Job(row) => (3, row),
-            Due::Fault(row) => (4, row),
-            Due::Resume => (5, 0),
+    pub(crate) fn to_handle(self) -> u32 {
+        let (kind, slot) = match self {
+            ScheduledEvent::Message(slot) => (0, slot),
+            ScheduledEvent::Unicast(slot) => (1, slot),
+            ScheduledEvent::Timer(slot) => (2, slot),
+            ScheduledEvent::Job(slot) => (3, slot),
+            ScheduledEvent::Fault(slot) => (4, slot),
+            ScheduledEvent::Resume => (5, 0),
         };
         assert!(
-            row < 1 << ROW_BITS,
-            "fewer than 2^29 messages, timers and jobs at once"
+            slot < 1 << SLOT_BITS,
+            "too many pending messages, timers or jobs (the limit is 2^29)"
         );
-        kind << ROW_BITS | row
+        kind << SLOT_BITS | slot
     }
 
     #[inline]
-    pub(crate) const fn of(handle: u32) -> Due {
-        let row = handle & ((1 << ROW_BITS) - 1);
-        match handle >> ROW_BITS {
-            0 => Due::Message(row),
-            1 => Due::Unicast(row),
-            2 => Due::Timer(row),
-            3 => Due::Job(row),
-            4 => Due::Fault(row),
-            _ => Due::Resume,
+    pub(crate) const fn from_handle(handle: u32) -> ScheduledEvent {
+        let slot = handle & ((1 << SLOT_BITS) - 1);
+        match handle >> SLOT_BITS {
+            0 => ScheduledEvent::Message(slot),
+            1 => ScheduledEvent::Unicast(slot),
+            2 => ScheduledEvent::Timer(slot),
+            3 => ScheduledEvent::Job(slot),
+            4 => ScheduledEvent::Fault(slot),
+            _ => ScheduledEvent::Resume,
         }
     }
 }
 
-/// Virtual time and all that is due later, in order of time. What is due at the same time comes in the order in which it was
-/// scheduled.
+/// The virtual clock and the future event list. Events are ordered by time, and simultaneous events by the order in
+/// which they were scheduled.
 #[derive(Clone)]
-pub(crate) struct Schedule {
+pub(crate) struct Scheduler {
     now: SimTime,
-    /// How many events are scheduled, deferred copies included.
+    /// Number of scheduled events, including deferred copies.
     pending: usize,
-    queue: Queue,
-    /// Copies of large group sends that are not in the queue yet.
-    deferred: Deferred,
-    /// Tells how long a deferred copy travels.
-    network: Rc<Network>,
+    queue: EventQueue,
+    /// Copies of large multicasts that are not in the queue yet.
+    deferred: DeferredEvents,
+    /// The network model, needed to compute the delays of deferred copies.
+    network: Rc<NetworkModel>,
 }
 
-impl Schedule {
-    pub(crate) fn new(network: Rc<Network>, now: SimTime) -> Schedule {
-        Schedule {
+impl Scheduler {
+    pub(crate) fn new(network: Rc<NetworkModel>, now: SimTime) -> Scheduler {
+        Scheduler {
             now,
             pending: 0,
-            queue: Queue::new(),
-            deferred: Deferred::new(),
+            queue: EventQueue::new(),
+            deferred: DeferredEvents::new(),
             network,
         }
     }
 
-    /// Begins at time zero again, with nothing scheduled.
-    pub(crate) fn restart(&mut self, network: Rc<Network>) {
+    /// Removes all events and resets the clock to zero.
+    pub(crate) fn reset(&mut self, network: Rc<NetworkModel>) {
         self.queue.clear();
         (self.now, self.pending) = (SimTime::ZERO, 0);
-        self.deferred = Deferred::new();
+        self.deferred = DeferredEvents::new();
         self.network = network;
     }
 
-    /// The time of the event that is happening.
+    /// Returns the current virtual time.
     #[inline]
     pub(crate) const fn now(&self) -> SimTime {
         self.now
     }
 
-    /// Time goes on until `at`, and never back.
+    /// Advances the clock to `at`. The clock never moves backward.
     #[inline]
     pub(crate) fn advance(&mut self, at: SimTime) {
         self.now = self.now.max(at);
     }
 
-    /// Schedules something at a process.
+    /// Schedules an event at a node.
     #[inline(always)]
-    pub(crate) fn push(&mut self, at: SimTime, node: NodeId, due: Due) {
+    pub(crate) fn push(&mut self, at: SimTime, node: NodeId, event: ScheduledEvent) {
         self.pending += 1;
-        self.enter(Entry {
+        self.push_entry(QueueEntry {
             at: at.as_nanos(),
             node: node.0,
-            handle: due.handle(),
+            handle: event.to_handle(),
         });
     }
 
     #[inline]
-    fn enter(&mut self, entry: Entry) {
+    fn push_entry(&mut self, entry: QueueEntry) {
         if self.deferred.is_after_window(entry.at) {
             self.defer(entry);
         } else {
@@ -130,7 +130,8 @@ impl Schedule {
         }
     }
 
-    /// When the next event is due. Begins the next window of deferred copies where this one is over.
+    /// Returns the time of the next event in nanoseconds. Starts the next window of deferred copies if the current one
+    /// is exhausted.
     #[inline]
     pub(crate) fn next_at(&mut self) -> Option<u64> {
         loop {
@@ -142,22 +143,31 @@ impl Schedule {
         }
     }
 
-    /// Takes the next event: when it is due, where, and what.
+    /// Removes the next event and returns it with its time and node.
     #[inline]
-    pub(crate) fn pop(&mut self) -> Option<(SimTime, NodeId, Due)> {
-        let Entry { at, node, handle } = self.queue.pop()?;
+    pub(crate) fn pop(&mut self) -> Option<(SimTime, NodeId, ScheduledEvent)> {
+        let QueueEntry { at, node, handle } = self.queue.pop()?;
         self.pending -= 1;
-        Some((SimTime::from_nanos(at), NodeId(node), Due::of(handle)))
+        Some((
+            SimTime::from_nanos(at),
+            NodeId(node),
+            ScheduledEvent::from_handle(handle),
+        ))
     }
 
-    /// The next events, if it is a good time to look at them: when they have just been sorted. Else none.
+    /// Returns the next events for prefetching if they have just been sorted. Otherwise returns no events.
     #[inline]
-    pub(crate) fn upcoming(&mut self) -> impl Iterator<Item = (NodeId, Due)> {
-        let entries = self.queue.refill_if_dry();
-        entries.map(|entry| (NodeId(entry.node), Due::of(entry.handle)))
+    pub(crate) fn upcoming(&mut self) -> impl Iterator<Item = (NodeId, ScheduledEvent)> {
+        let entries = self.queue.refill_if_empty();
+        entries.map(|entry| {
+            (
+                NodeId(entry.node),
+                ScheduledEvent::from_handle(entry.handle),
+            )
+        })
     }
 
-    /// How many events are scheduled, deferred copies included.
+    /// Returns the number of scheduled events, including deferred copies.
     #[inline]
     pub(crate) const fn pending(&self) -> usize {
         self.pending
@@ -169,18 +179,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_handle_says_what_is_due() {
-        let last = (1 << ROW_BITS) - 1;
-        for row in [0, 77, last] {
-            for due in [
-                Due::Message(row),
-                Due::Unicast(row),
-                Due::Timer(row),
-                Due::Job(row),
-                Due::Fault(row),
-                Due::Resume,
+    fn handle_round_trips() {
+        let last = (1 << SLOT_BITS) - 1;
+        for slot in [0, 77, last] {
+            for event in [
+                ScheduledEvent::Message(slot),
+                ScheduledEvent::Unicast(slot),
+                ScheduledEvent::Timer(slot),
+                ScheduledEvent::Job(slot),
+                ScheduledEvent::Fault(slot),
+                ScheduledEvent::Resume,
             ] {
-                assert_eq!(Due::of(due.handle()), due);
+                assert_eq!(ScheduledEvent::from_handle(event.to_handle()), event);
             }
         }
     }

@@ -1,14 +1,15 @@
-//! The event queue: a lazily sorted radix wheel.
+//! The event queue: a hierarchical timing wheel with lazy sorting.
 //!
-//! A simulator only ever asks for the *next* event, so a queue that keeps all of them in order does
-//! work that nobody asked for. This one sorts only the few that come next. They lie in `bottom`,
-//! which holds every pending entry up to a time called the *horizon*. Later entries lie unsorted in
-//! a wheel of slots: write times as numbers in base 32 and find the highest digit in which an
-//! entry's time differs from the horizon; the place of that digit is the entry's level, its value
-//! the slot. When `bottom` has run dry, the lowest slot of the lowest level holds what comes next. A
-//! slot of at most 32 entries is sorted into `bottom`, and the horizon moves to the end of the slot;
-//! a fuller one is first dealt out to the slots of a lower level. In base 10, with the horizon at
-//! 4299 and seven entries pending:
+//! A simulator needs only the *next* event, so keeping all events sorted is wasted work. This queue sorts only the
+//! earliest few. They are stored in `bottom`, which holds every pending entry up to a time called the *horizon*. Later
+//! entries are stored unsorted in the slots of a wheel. To find an entry's slot, write its time in base 32 and take the
+//! most significant digit that differs from the horizon. The position of that digit is the level, and its value is the
+//! slot.
+//!
+//! When `bottom` is empty, the earliest entries are in the lowest occupied slot of the lowest occupied level. If that
+//! slot has at most 32 entries, they are sorted into `bottom` and the horizon moves to the end of the slot. A larger
+//! slot is first cascaded to a lower level. This example uses base 10, with the horizon at 4299 and seven pending
+//! entries:
 //!
 //! ```text
 //! bottom                   4288  4288  4295     up to the horizon, in order
@@ -17,59 +18,58 @@
 //! level 3 (thousands)  5:  5120
 //! ```
 //!
-//! *Equal times pop in the order pushed*, by construction: slots are only appended to, dealing out
-//! keeps their order, the sort is stable, and an entry for `bottom` goes behind its equals. So no
-//! sequence number is needed and an entry is 16 bytes.
+//! *Entries with equal times pop in FIFO order.* Slots are append-only, cascading preserves order, the sort is stable,
+//! and an insert into `bottom` goes after entries with the same time. No sequence number is needed, so an entry takes
+//! 16 bytes.
 //!
-//! Why not a heap: an entry here moves a few times in all, through memory read in sequence; in a heap
-//! it pays a cache miss a level. Against std's `BinaryHeap` the design is 1.4 to 1.7 times quicker
-//! with 10³ entries pending, 6 to 8 times with 10⁵ and 15 to 22 times with 10⁶ (on
-//! a quiet machine with a larger cache 1.8, 3.5 and 11 to 15 times). While the wheel is
-//! empty `bottom` alone is the queue, so two nodes at ping-pong are as quick as with a heap.
+//! An entry moves only a few times, with sequential memory access, whereas a binary heap incurs a cache miss per level.
+//! Compared with `BinaryHeap`, this queue is 1.4 to 1.7 times as fast with 10³ pending entries, 6 to 8 times with 10⁵,
+//! and 15 to 22 times with 10⁶. On an idle machine with a larger cache, the factors are 1.8, 3.5, and 11 to 15. While
+//! the wheel is empty, only `bottom` is used, so a two-node ping-pong is as fast as with a heap.
 
 use std::collections::VecDeque;
 use std::mem;
 use std::ops::Range;
 
-/// Bits of a digit. Measured: 4 and 6 are 1.0 to 1.3 times slower, each at some number of entries.
+/// Bits per digit. In benchmarks, 4 and 6 bits take 1.0 to 1.3 times as long, depending on the queue size.
 const DIGIT_BITS: u32 = 5;
 const SLOTS: usize = 1 << DIGIT_BITS;
 const LEVELS: usize = u64::BITS.div_ceil(DIGIT_BITS) as usize;
-/// Entries in a chunk of a slot. A slot of one chunk is sorted, a longer one is dealt out.
+/// Entries per chunk. A slot with one chunk is sorted, and a longer one is cascaded.
 const CHUNK: u32 = 32;
 const CHUNK_LEN: usize = CHUNK as usize;
-/// So many entries are looked at ahead at most.
-const PREFETCHED: usize = CHUNK_LEN;
-/// A sorted insert into `bottom` that would move more entries than this spills the later ones. With a
-/// far timer and 100 messages pending 16 is twice as quick as 64.
+/// Maximum number of entries to prefetch.
+const MAX_PREFETCH: usize = CHUNK_LEN;
+/// Maximum number of entries that an insert into `bottom` may shift. Beyond that, the later entries spill into the
+/// wheel. With one distant timer and 100 pending messages, 16 is twice as fast as 64.
 const SHIFT_MAX: usize = 16;
 
-/// One pending event: 16 bytes.
+/// A pending event, 16 bytes in size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Entry {
-    /// Virtual time at which it is due, in nanoseconds.
+pub struct QueueEntry {
+    /// Virtual time of the event, in nanoseconds.
     pub at: u64,
-    /// The node it concerns.
+    /// Node at which the event occurs.
     pub node: u32,
-    /// What happens there, in a numbering of the caller's.
+    /// Caller-defined identifier of the event.
     pub handle: u32,
 }
 
-/// Pending events in order of time; those of equal time in the order in which they were pushed.
+/// A priority queue of events, ordered by time and FIFO among equal times.
 #[derive(Clone, Debug)]
-pub struct Queue {
-    /// Time of the entry last popped. Nothing may be pushed before it.
+pub struct EventQueue {
+    /// Time of the last popped entry. Pushing an earlier entry is an error.
     now: u64,
     len: usize,
-    /// Every pending entry up to and including `horizon`, in the order in which they pop.
-    bottom: VecDeque<Entry>,
+    /// All pending entries up to and including `horizon`, in pop order.
+    bottom: VecDeque<QueueEntry>,
     horizon: u64,
-    /// Every pending entry after `horizon`.
+    /// All pending entries after `horizon`.
     wheel: Wheel,
 }
 
-impl Queue {
-    /// An empty queue at time zero.
+impl EventQueue {
+    /// Creates an empty queue at time zero.
     #[must_use]
     pub fn new() -> Self {
         Self {
@@ -81,34 +81,34 @@ impl Queue {
         }
     }
 
-    /// Number of pending entries.
+    /// Returns the number of pending entries.
     #[must_use]
     pub fn len(&self) -> usize {
         self.len
     }
 
-    /// Whether nothing is pending.
+    /// Returns whether no entries are pending.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// Forgets all entries and begins at time zero again. The memory stays for what will come.
+    /// Removes all entries and resets the time to zero. Keeps the allocations.
     pub fn clear(&mut self) {
         self.bottom.clear();
         self.wheel.clear();
         (self.now, self.len, self.horizon) = (0, 0, 0);
     }
 
-    /// Adds an entry, behind all pending entries of the same time.
+    /// Adds an entry after all pending entries with the same time.
     ///
     /// # Panics
-    /// If `entry.at` is earlier than the time last popped: an event cannot happen in the past.
+    /// Panics if `entry.at` is earlier than the time of the last popped entry.
     #[inline]
-    pub fn push(&mut self, entry: Entry) {
+    pub fn push(&mut self, entry: QueueEntry) {
         assert!(
             entry.at >= self.now,
-            "event at {} pushed when it was already {}",
+            "cannot schedule an event at {} because the time is already {}",
             entry.at,
             self.now
         );
@@ -123,7 +123,7 @@ impl Queue {
         }
     }
 
-    /// Time of the entry that [`pop`](Self::pop) would return.
+    /// Returns the time of the entry that [`pop`](Self::pop) would return.
     #[inline]
     pub fn next_at(&mut self) -> Option<u64> {
         if self.bottom.is_empty() {
@@ -132,21 +132,22 @@ impl Queue {
         self.bottom.front().map(|entry| entry.at)
     }
 
-    /// The next entries to pop, if it is a good time to look at them: when they have just been sorted. Else none.
+    /// Refills `bottom` if it is empty and returns the newly sorted entries for prefetching. Otherwise returns no
+    /// entries.
     #[inline]
-    pub(crate) fn refill_if_dry(&mut self) -> impl Iterator<Item = &Entry> {
-        let looked = if self.bottom.is_empty() {
+    pub(crate) fn refill_if_empty(&mut self) -> impl Iterator<Item = &QueueEntry> {
+        let count = if self.bottom.is_empty() {
             self.refill();
-            self.bottom.len().min(PREFETCHED)
+            self.bottom.len().min(MAX_PREFETCH)
         } else {
             0
         };
-        self.bottom.iter().take(looked)
+        self.bottom.iter().take(count)
     }
 
-    /// Removes the earliest entry; of several at the same time, the one pushed first.
+    /// Removes and returns the earliest entry. Ties are broken in FIFO order.
     #[inline]
-    pub fn pop(&mut self) -> Option<Entry> {
+    pub fn pop(&mut self) -> Option<QueueEntry> {
         if self.bottom.is_empty() {
             self.refill();
         }
@@ -156,12 +157,12 @@ impl Queue {
         Some(entry)
     }
 
-    /// Puts an entry that is not after the horizon into `bottom`, behind its equals.
+    /// Inserts an entry that is not after the horizon into `bottom`, after entries with the same time.
     ///
-    /// `VecDeque` moves the shorter side, so even a million equal times before or behind the place
-    /// cost nothing. In the middle of a long `bottom` the entries behind the place leave it instead.
-    fn insert(&mut self, entry: Entry) {
-        // Looking through the last few first is 1.2 times quicker with ten entries pending.
+    /// `VecDeque` shifts the shorter side, so an insert near either end is cheap even with a million equal times. An
+    /// insert into the middle of a long `bottom` spills the later entries into the wheel instead.
+    fn insert(&mut self, entry: QueueEntry) {
+        // Scanning the last few entries first is 1.2 times as fast with ten pending entries.
         let len = self.bottom.len();
         let behind = self
             .bottom
@@ -179,8 +180,8 @@ impl Queue {
         self.bottom.insert(index, entry);
     }
 
-    /// Gives everything in `bottom` from `index` on back to the wheel. All of it is later than
-    /// `horizon`, the new one, so entries of equal time stay together and in order.
+    /// Moves the entries of `bottom` from `index` onward back into the wheel. They are all later than the new
+    /// `horizon`, so entries with equal times stay together and in order.
     #[cold]
     fn spill(&mut self, index: usize, horizon: u64) {
         self.wheel.lower_horizon(self.horizon, horizon);
@@ -190,7 +191,7 @@ impl Queue {
         }
     }
 
-    /// Fills the empty `bottom` with what comes next in the wheel, if anything does.
+    /// Fills the empty `bottom` with the earliest entries of the wheel, if there are any.
     fn refill(&mut self) {
         let bottom = &mut self.bottom;
         while let Some((level, chain)) = self.wheel.take_lowest() {
@@ -198,14 +199,14 @@ impl Queue {
             if chain.first == chain.last() {
                 self.horizon = start | low_digits(level);
                 sort_into(bottom, &self.wheel.entries[chain.chunk_range()]);
-                return self.wheel.give_back(chain.first);
+                return self.wheel.free_chunk(chain.first);
             }
-            let spread = self.wheel.spread(chain);
+            let spread = self.wheel.differing_bits(chain);
             if spread == 0 {
                 self.horizon = start;
                 return self.wheel.drain(chain, |_, entry| bottom.push_back(entry));
             }
-            // Straight to the level that tells them apart, be it several below.
+            // Cascade directly to the highest level at which the times differ, which can be several levels down.
             let level = level_of(spread);
             self.wheel
                 .drain(chain, |wheel, entry| wheel.put(level, entry));
@@ -213,63 +214,63 @@ impl Queue {
     }
 }
 
-impl Default for Queue {
+impl Default for EventQueue {
     fn default() -> Self {
         Self::new()
     }
 }
 
-/// The unsorted part. Seen from the horizon, an entry on a level has the same digits above that level
-/// and a greater digit on it. So levels are in order of time, and so are the slots of a level.
+/// The unsorted part of the queue. An entry on a given level has the same digits as the horizon above that level, and a
+/// greater digit on it. The levels are therefore ordered by time, and so are the slots within a level.
 ///
-/// A slot is a chain of chunks. They are all of one size, so an emptied one serves any slot: in the
-/// steady state nothing is allocated, and besides full chunks there is about one a slot in use. All
-/// lie in one piece of memory, so to append an entry is to look at its slot and to write it down.
+/// A slot is a linked list of fixed-size chunks, so any slot can reuse a free chunk. The steady state allocates
+/// nothing, and there is about one partially filled chunk per occupied slot. All chunks share one contiguous buffer, so
+/// an append takes one slot lookup and one write.
 #[derive(Clone, Debug)]
 struct Wheel {
-    /// Bit `l`: level `l` has an occupied slot.
+    /// Bit `l` is set if level `l` has an occupied slot.
     levels: u32,
-    /// Bit `s` of word `l`: slot `s` of level `l` is occupied.
+    /// Bit `s` of word `l` is set if slot `s` of level `l` is occupied.
     occupied: [u64; LEVELS],
-    /// Meaningful where occupied.
+    /// Chunk list of each slot. Valid only for occupied slots.
     slots: [[Chain; SLOTS]; LEVELS],
-    /// The chunks, one after the other: `CHUNK_LEN` entries each, meaningless where not in use.
-    entries: Vec<Entry>,
-    /// Of each chunk, what follows it.
-    links: Vec<NextChunk>,
-    /// First of the chunks not in use, which are linked like a chain, or `NONE`.
-    spare: u32,
+    /// Storage for all chunks, with `CHUNK_LEN` entries each. Unused entries hold arbitrary values.
+    entries: Vec<QueueEntry>,
+    /// Link from each chunk to its successor.
+    links: Vec<ChunkLink>,
+    /// Head of the list of free chunks, or `NONE`.
+    free_chunks: u32,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Chain {
     first: u32,
-    /// Where the last chunk ends: behind its last entry, among all entries.
+    /// Index into `entries` one past the last entry of the last chunk.
     end: u32,
 }
 
 impl Chain {
-    /// The last chunk.
+    /// Returns the index of the last chunk.
     const fn last(self) -> u32 {
         (self.end - 1) / CHUNK
     }
 
-    /// The entries of the last chunk.
+    /// Returns the index range of the entries in the last chunk.
     const fn chunk_range(self) -> Range<usize> {
         self.last() as usize * CHUNK_LEN..self.end as usize
     }
 }
 
-/// The chunk that follows in a chain, and how many entries the one before it holds: fewer than fit
-/// only where two chains have been joined.
+/// A link to the next chunk, with the number of entries in the current one. A linked chunk is partially filled only
+/// where two chains were concatenated.
 #[derive(Clone, Copy, Debug)]
-struct NextChunk {
+struct ChunkLink {
     next: u32,
     len: u32,
 }
 
 const NONE: u32 = u32::MAX;
-const VACANT: Entry = Entry {
+const VACANT: QueueEntry = QueueEntry {
     at: 0,
     node: 0,
     handle: 0,
@@ -283,7 +284,7 @@ impl Wheel {
             slots: [[Chain::default(); SLOTS]; LEVELS],
             entries: Vec::new(),
             links: Vec::new(),
-            spare: NONE,
+            free_chunks: NONE,
         }
     }
 
@@ -292,29 +293,29 @@ impl Wheel {
     }
 
     fn clear(&mut self) {
-        (self.levels, self.occupied, self.spare) = (0, [0; LEVELS], NONE);
+        (self.levels, self.occupied, self.free_chunks) = (0, [0; LEVELS], NONE);
         self.entries.clear();
         self.links.clear();
     }
 
     /// Appends an entry to its slot on `level`.
     #[inline]
-    fn put(&mut self, level: u32, entry: Entry) {
+    fn put(&mut self, level: u32, entry: QueueEntry) {
         let slot = digit(entry.at, level);
         let vacant = self.occupied[level as usize] & (1 << slot) == 0;
         let end = self.slots[level as usize][slot].end;
-        let place = if vacant || end % CHUNK == 0 {
-            self.lengthen(level, slot, vacant)
+        let position = if vacant || end % CHUNK == 0 {
+            self.append_chunk(level, slot, vacant)
         } else {
             end
         };
-        self.entries[place as usize] = entry;
-        self.slots[level as usize][slot].end = place + 1;
+        self.entries[position as usize] = entry;
+        self.slots[level as usize][slot].end = position + 1;
     }
 
-    /// Gives a slot one more chunk, and where that begins.
-    fn lengthen(&mut self, level: u32, slot: usize, vacant: bool) -> u32 {
-        let chunk = self.take_chunk();
+    /// Appends a chunk to a slot and returns the index of its first entry.
+    fn append_chunk(&mut self, level: u32, slot: usize, vacant: bool) -> u32 {
+        let chunk = self.allocate_chunk();
         let begin = chunk * CHUNK;
         if vacant {
             self.occupied[level as usize] |= 1 << slot;
@@ -329,22 +330,22 @@ impl Wheel {
 
     /// Appends a chain to a slot.
     fn link(&mut self, level: u32, slot: usize, chain: Chain) {
-        let (bit, place) = (1 << slot, &mut self.slots[level as usize][slot]);
+        let (bit, position) = (1 << slot, &mut self.slots[level as usize][slot]);
         if self.occupied[level as usize] & bit == 0 {
             self.occupied[level as usize] |= bit;
             self.levels |= 1 << level;
-            *place = chain;
+            *position = chain;
         } else {
-            let last = place.last();
-            self.links[last as usize] = NextChunk {
+            let last = position.last();
+            self.links[last as usize] = ChunkLink {
                 next: chain.first,
-                len: place.end - last * CHUNK,
+                len: position.end - last * CHUNK,
             };
-            place.end = chain.end;
+            position.end = chain.end;
         }
     }
 
-    /// Unlinks the slot with the earliest entries.
+    /// Unlinks the slot with the earliest entries and returns its level and chain.
     fn take_lowest(&mut self) -> Option<(u32, Chain)> {
         if self.levels == 0 {
             return None;
@@ -359,9 +360,9 @@ impl Wheel {
         Some((level, self.slots[level as usize][slot as usize]))
     }
 
-    /// Arranges the wheel for an earlier horizon. Of all digits that differ, the highest has the level `level`. Entries on this level and
-    /// above it stay where they are. Those below all have the old horizon's digit on it, so they move into one slot, which is free: it was
-    /// the old horizon's own.
+    /// Reorganizes the wheel for an earlier horizon. Let `level` be the most significant digit in which the two
+    /// horizons differ. Entries on that level and above stay in place. All lower entries share the old horizon's digit
+    /// on `level`, so they move into the slot for that digit, which is guaranteed to be empty.
     fn lower_horizon(&mut self, from: u64, to: u64) {
         let level = level_of(from ^ to);
         let below = (1 << level) - 1;
@@ -373,8 +374,8 @@ impl Wheel {
         }
     }
 
-    /// The bits in which the times of a chain are not all alike.
-    fn spread(&self, chain: Chain) -> u64 {
+    /// Returns a mask of the bits in which the times in a chain differ.
+    fn differing_bits(&self, chain: Chain) -> u64 {
         let start = self.entries[chain.first as usize * CHUNK_LEN].at;
         let (mut spread, mut chunk) = (0, chain.first);
         loop {
@@ -389,7 +390,7 @@ impl Wheel {
         }
     }
 
-    /// Where the entries of a chunk of a chain lie.
+    /// Returns the index range of the entries in one chunk of a chain.
     fn range(&self, chain: Chain, chunk: u32) -> Range<usize> {
         if chunk == chain.last() {
             return chain.chunk_range();
@@ -398,16 +399,16 @@ impl Wheel {
         start..start + self.links[chunk as usize].len as usize
     }
 
-    /// Hands out the entries of an unlinked chain in order and keeps its chunks for later use.
-    fn drain(&mut self, chain: Chain, mut each: impl FnMut(&mut Self, Entry)) {
+    /// Passes the entries of an unlinked chain to `each` in order, and frees its chunks.
+    fn drain(&mut self, chain: Chain, mut each: impl FnMut(&mut Self, QueueEntry)) {
         let mut chunk = chain.first;
         loop {
-            for place in self.range(chain, chunk) {
-                let entry = self.entries[place];
+            for position in self.range(chain, chunk) {
+                let entry = self.entries[position];
                 each(self, entry);
             }
             let next = self.links[chunk as usize].next;
-            self.give_back(chunk);
+            self.free_chunk(chunk);
             if chunk == chain.last() {
                 return;
             }
@@ -415,62 +416,65 @@ impl Wheel {
         }
     }
 
-    /// A chunk is not in use any more.
-    fn give_back(&mut self, chunk: u32) {
-        self.links[chunk as usize].next = self.spare;
-        self.spare = chunk;
+    /// Adds a chunk to the free list.
+    fn free_chunk(&mut self, chunk: u32) {
+        self.links[chunk as usize].next = self.free_chunks;
+        self.free_chunks = chunk;
     }
 
-    /// An empty chunk, from the spare ones if there are any.
-    fn take_chunk(&mut self) -> u32 {
-        let empty = NextChunk {
+    /// Returns an empty chunk, reusing a free one if possible.
+    fn allocate_chunk(&mut self) -> u32 {
+        let empty = ChunkLink {
             next: NONE,
             len: CHUNK,
         };
-        if let Some(link) = self.links.get_mut(self.spare as usize) {
+        if let Some(link) = self.links.get_mut(self.free_chunks as usize) {
             let next = mem::replace(link, empty).next;
-            return mem::replace(&mut self.spare, next);
+            return mem::replace(&mut self.free_chunks, next);
         }
-        let places = self.entries.len() + CHUNK_LEN;
-        let _ = u32::try_from(places).expect("fewer than 2^32 pending entries");
-        self.entries.resize(places, VACANT);
+        let new_len = self.entries.len() + CHUNK_LEN;
+        let _ = u32::try_from(new_len).expect("there should be fewer than 2^32 pending entries");
+        self.entries.resize(new_len, VACANT);
         self.links.push(empty);
         u32::try_from(self.links.len() - 1).expect("there are fewer chunks than entries")
     }
 }
 
-/// Level of an entry whose time differs from the horizon in the bits `difference`, not zero.
+/// Returns the level of an entry whose time differs from the horizon in the bits `difference`, which must be nonzero.
 #[inline]
 fn level_of(difference: u64) -> u32 {
     difference.ilog2() / DIGIT_BITS
 }
 
 #[inline]
-#[expect(clippy::cast_possible_truncation, reason = "less than SLOTS")]
+#[expect(
+    clippy::cast_possible_truncation,
+    reason = "the result is less than SLOTS"
+)]
 fn digit(at: u64, level: u32) -> usize {
     (at >> (DIGIT_BITS * level) & (SLOTS as u64 - 1)) as usize
 }
 
-/// The greatest number that has no digit on `level` or above.
+/// Returns a mask of all digits below `level`.
 fn low_digits(level: u32) -> u64 {
     (1 << (DIGIT_BITS * level)) - 1
 }
 
-/// Sorts a chunk into the empty `bottom`. The rank of an entry is the number of those that go before
-/// it; counting takes no branch that depends on the times, and so none that is mispredicted half the
-/// time: 1.1 to 1.3 times quicker in all than insertion sort.
-fn sort_into(bottom: &mut VecDeque<Entry>, chunk: &[Entry]) {
+/// Sorts a chunk into the empty `bottom` with a rank sort, in which an entry's rank is the number of entries that
+/// precede it. Counting is branchless and so avoids mispredictions. This makes the queue 1.1 to 1.3 times as fast as
+/// with insertion sort.
+fn sort_into(bottom: &mut VecDeque<QueueEntry>, chunk: &[QueueEntry]) {
     let mut ranks = [0u8; CHUNK_LEN];
     for (i, entry) in chunk.iter().enumerate() {
         let mut rank = 0;
         for (earlier, earlier_rank) in chunk[..i].iter().zip(&mut ranks) {
-            let overtakes = u8::from(entry.at < earlier.at);
-            *earlier_rank += overtakes;
-            rank += 1 - overtakes;
+            let is_earlier = u8::from(entry.at < earlier.at);
+            *earlier_rank += is_earlier;
+            rank += 1 - is_earlier;
         }
         ranks[i] = rank;
     }
-    bottom.clear(); // It is empty, but this resets its start, so that the entries lie in one piece.
+    bottom.clear(); // Already empty, but this resets the head so that the entries are contiguous.
     bottom.extend(chunk);
     let sorted = bottom.make_contiguous();
     for (&entry, &rank) in chunk.iter().zip(&ranks) {

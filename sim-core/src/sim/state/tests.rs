@@ -1,4 +1,4 @@
-//! A run can stop at any event, be forked there, begin again, and be compared.
+//! Tests for pausing, forking, resetting and hashing a run.
 
 use std::fmt;
 
@@ -8,92 +8,101 @@ use crate::kernel::prelude::*;
 use crate::kernel::property::Quiescence;
 use crate::kernel::random::Delay;
 use crate::sim::{
-    Action, Cut, DiskFault, Every, Fault, Job, Lasting, Outcome, Repeat, Setup, Sim, Trigger,
+    Action, DiskFault, Fault, FaultDuration, Interarrival, Job, NetworkPartition, Repeat, Setup,
+    Sim, SimOutcome, Trigger,
 };
 
 const NODES: u32 = 6;
 
-/// Does a little of everything: whoever is asked tells all, who store it, answer, and wait for a while before they say so.
+/// A protocol that exercises most effects. A node broadcasts each request. The receivers persist a write, reply, and
+/// emit an indication after a delay.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-struct Busybody {
-    heard: u32,
+struct AllEffects {
+    received: u32,
 }
 
-/// What is asked, told and said.
+/// The payload of requests, messages and indications.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Word(u32);
+struct Payload(u32);
 
-impl fmt::Display for Word {
+impl fmt::Display for Payload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Word{{{}}}", self.0)
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Words;
+struct PayloadPort;
 
-impl Port for Words {
-    type Request = Word;
-    type Indication = Word;
+impl Port for PayloadPort {
+    type Request = Payload;
+    type Indication = Payload;
 }
 
-/// The last word that was stored.
+/// The last persisted value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct Stored(u32);
 
 impl Disk for Stored {
-    type Write = Word;
+    type Write = Payload;
 
-    fn apply(&mut self, Word(word): Word) {
-        self.0 = word;
+    fn apply(&mut self, Payload(payload): Payload) {
+        self.0 = payload;
     }
 }
 
-impl Protocol for Busybody {
-    type Offers = Words;
-    type Needs = Net<Word>;
+impl Protocol for AllEffects {
+    type Offers = PayloadPort;
+    type Needs = Net<Payload>;
     type Timer = u32;
     type Disk = Stored;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(boot) => self.heard = boot.disk.0,
-            Event::Request(word) => fx.send(Group::All, word),
-            Event::Indication(Arrival { from, msg: Word(n) }) if n % 2 == 0 => {
-                self.heard += 1;
-                fx.persist(Word(self.heard));
+            Event::Boot(boot) => self.received = boot.disk.0,
+            Event::Request(payload) => fx.send(Group::All, payload),
+            Event::Indication(Arrival {
+                from,
+                msg: Payload(n),
+            }) if n % 2 == 0 => {
+                self.received += 1;
+                fx.persist(Payload(self.received));
                 let wait = fx.pick("wait", 5);
-                fx.arm(n % 6, Span::from_millis(wait.into()));
-                fx.send(from, Word(n + 1));
+                fx.arm(n % 6, SimDuration::from_millis(wait.into()));
+                fx.send(from, Payload(n + 1));
                 fx.disarm(n % 6 + 2);
             }
             Event::Indication(_) => fx.mark("answered"),
-            Event::Timer(tag) => fx.indicate(Word(tag)),
+            Event::Timer(tag) => fx.indicate(Payload(tag)),
         }
     }
 }
 
 fn setup(seed: u64, faults: Vec<Fault>) -> Setup {
     let mut setup = Setup::new(NODES, seed);
-    let (min, max) = (Span::from_millis(1), Span::from_millis(9));
-    let law = Delay::Uniform { min, max };
-    setup.network.law.latency = law.sampler().expect("a law of delay");
-    setup.network.holds = true;
-    setup.counted = 1;
+    let (min, max) = (SimDuration::from_millis(1), SimDuration::from_millis(9));
+    let distribution = Delay::Uniform { min, max };
+    setup.network.default_channel.latency = distribution
+        .sampler()
+        .expect("the delay distribution should be valid");
+    setup.network.buffer_during_partition = true;
+    setup.counted_faults = 1;
     setup.faults = faults;
     setup
 }
 
-/// One fault of each kind that leaves something waiting.
+/// Returns one fault of each kind that leaves work pending.
 fn faults() -> Vec<Fault> {
-    let ms = Span::from_millis;
+    let ms = SimDuration::from_millis;
     let fault = |at, action, span| Fault {
         number: 0,
         trigger: Trigger::At(ms(at)),
         action,
-        lasting: Lasting::For(ms(span)),
+        duration: FaultDuration::For(ms(span)),
     };
-    let slow = Delay::Fixed(ms(2)).sampler().expect("a law of delay");
+    let slow = Delay::Fixed(ms(2))
+        .sampler()
+        .expect("the delay distribution should be valid");
     let node = NodeId;
     vec![
         fault(
@@ -109,7 +118,7 @@ fn faults() -> Vec<Fault> {
             3,
             Action::Disk {
                 node: node(3),
-                flaw: DiskFault::Slow(slow.clone()),
+                kind: DiskFault::Slow(slow.clone()),
             },
             40,
         ),
@@ -123,15 +132,15 @@ fn faults() -> Vec<Fault> {
         ),
         fault(
             10,
-            Action::Cut {
-                cut: Cut::Isolated([node(5)].into_iter().collect()),
+            Action::Partition {
+                partition: NetworkPartition::Isolated([node(5)].into_iter().collect()),
                 flap: Some((ms(3), ms(4))),
             },
             25,
         ),
         fault(
             6,
-            Action::Drift {
+            Action::ClockDrift {
                 node: node(0),
                 ppm: 300_000,
             },
@@ -140,75 +149,88 @@ fn faults() -> Vec<Fault> {
     ]
 }
 
-fn sim(setup: Setup) -> Sim<'static, Busybody> {
-    let mut sim = Sim::new(setup, |_| Busybody::default());
-    let law = Delay::Exponential {
-        mean: Span::from_millis(4),
-        min: Span::ZERO,
+fn sim(setup: Setup) -> Sim<'static, AllEffects> {
+    let mut sim = Sim::new(setup, |_| AllEffects::default());
+    let distribution = Delay::Exponential {
+        mean: SimDuration::from_millis(4),
+        min: SimDuration::ZERO,
         max: None,
     };
-    let law = law.sampler().expect("a law of delay");
+    let distribution = distribution
+        .sampler()
+        .expect("the delay distribution should be valid");
     for every in [
-        Every::Period(Span::from_millis(7)),
-        Every::Drawn { law, stream: 1 },
+        Interarrival::Period(SimDuration::from_millis(7)),
+        Interarrival::Random {
+            distribution,
+            stream: 1,
+        },
     ] {
-        sim.job(Job {
-            at: Span::ZERO,
+        sim.add_job(Job {
+            at: SimDuration::ZERO,
             repeat: Some(Repeat {
                 every,
                 ramp: None,
-                until: Span::from_millis(60),
+                until: SimDuration::from_millis(60),
                 count: 9,
             }),
             nodes: vec![NodeId(0), NodeId(3)],
-            request: Word(0),
-            again: |_, n| Word(2 * u32::try_from(n).unwrap()),
+            request: Payload(0),
+            nth_request: |_, n| Payload(2 * u32::try_from(n).unwrap()),
         });
     }
-    sim.watch(Box::new(Quiescence::default()), Span::from_secs(1));
+    sim.watch(Box::new(Quiescence::default()), SimDuration::from_secs(1));
     sim
 }
 
-/// All of an outcome, as text.
-fn told(outcome: &Outcome) -> String {
+/// Formats a whole outcome for comparison.
+fn debug_text(outcome: &SimOutcome) -> String {
     format!("{outcome:?}")
 }
 
 #[test]
-fn both_halves_of_a_fork_end_as_the_whole() {
+fn fork_and_original_match_uninterrupted_run() {
     for faults in [vec![], faults()] {
-        let whole = sim(setup(1, faults.clone())).run();
-        assert!(whole.counters.indications > 20, "{whole:?}");
-        // The last handlers end a run with several events at once.
-        for event in (0..whole.events - 10).step_by(7) {
+        let expected = sim(setup(1, faults.clone())).run();
+        assert!(expected.counters.indications > 20, "{expected:?}");
+        // Skip the last events, because the final handlers produce several events in one step.
+        for event in (0..expected.events - 10).step_by(7) {
             let mut first = sim(setup(1, faults.clone()));
             assert!(first.run_to(event));
             let mut second = first.fork();
             assert_eq!(first.state_hash(), second.state_hash());
-            assert_eq!(told(&second.run()), told(&whole), "forked at {event}");
-            assert_eq!(told(&first.run()), told(&whole), "stopped at {event}");
+            assert_eq!(
+                debug_text(&second.run()),
+                debug_text(&expected),
+                "forked at {event}"
+            );
+            assert_eq!(
+                debug_text(&first.run()),
+                debug_text(&expected),
+                "stopped at {event}"
+            );
         }
     }
 }
 
 #[test]
-fn who_begins_again_runs_as_if_it_were_new() {
-    let mut used = sim(setup(1, faults()));
-    used.run_to(100);
+fn reset_engine_matches_new_engine() {
+    let mut reused = sim(setup(1, faults()));
+    reused.run_to(100);
     for (seed, faults) in [(2, faults()), (3, vec![]), (1, faults())] {
-        used.restart(setup(seed, faults.clone()));
+        reused.reset(setup(seed, faults.clone()));
         let fresh = sim(setup(seed, faults)).run();
-        assert_eq!(told(&used.run()), told(&fresh), "seed {seed}");
+        assert_eq!(debug_text(&reused.run()), debug_text(&fresh), "seed {seed}");
     }
 }
 
-/// An odd word is answered by a mark and changes nothing: whoever has heard one is as it was, though messages were sent.
+/// An odd payload only triggers a mark, so sending it leaves the state unchanged.
 #[test]
-fn the_way_to_a_state_plays_no_part() {
-    let after = |words: &[u32]| {
-        let mut sim = Sim::new(setup(1, vec![]), |_| Busybody::default());
-        for word in words {
-            sim.request(Span::ZERO, NodeId(0), Word(*word));
+fn state_hash_ignores_history() {
+    let after = |payloads: &[u32]| {
+        let mut sim = Sim::new(setup(1, vec![]), |_| AllEffects::default());
+        for payload in payloads {
+            sim.request(SimDuration::ZERO, NodeId(0), Payload(*payload));
         }
         sim.run();
         sim.state_hash()
@@ -218,11 +240,11 @@ fn the_way_to_a_state_plays_no_part() {
     assert_ne!(after(&[]), after(&[2]));
 }
 
-/// What is in flight belongs to the state, and how long it still takes.
+/// The state includes the messages in flight and their remaining delays.
 #[test]
-fn what_is_due_belongs_to_the_state() {
-    let mut sim = Sim::new(setup(1, vec![]), |_| Busybody::default());
-    sim.request(Span::from_millis(1), NodeId(0), Word(1));
+fn state_hash_includes_messages_in_flight() {
+    let mut sim = Sim::new(setup(1, vec![]), |_| AllEffects::default());
+    sim.request(SimDuration::from_millis(1), NodeId(0), Payload(1));
     let mut hashes = vec![];
     for event in 0.. {
         if !sim.run_to(event) {
@@ -234,48 +256,49 @@ fn what_is_due_belongs_to_the_state() {
     assert_eq!(
         hashes.len(),
         1 + NODES as usize,
-        "sent, and received by one after the other"
+        "each delivery should lead to a new state"
     );
 }
 
-/// Whoever had come to rest goes on if something more is asked of it, and a fork as well.
+/// A quiescent run, or a fork of it, resumes when a job is added.
 #[test]
-fn a_run_that_is_quiet_can_be_asked_again() {
-    let mut sim = Sim::new(setup(1, vec![]), |_| Busybody::default());
-    sim.request(Span::ZERO, NodeId(0), Word(2));
-    assert!(!sim.run_to(u64::MAX), "it comes to its end");
+fn quiescent_run_resumes_on_new_job() {
+    let mut sim = Sim::new(setup(1, vec![]), |_| AllEffects::default());
+    sim.request(SimDuration::ZERO, NodeId(0), Payload(2));
+    assert!(!sim.run_to(u64::MAX), "the run should finish");
     let mut fork = sim.fork();
-    // The time of the first one has passed: it is asked at once.
-    fork.job(Job {
-        at: Span::ZERO,
-        repeat: Some(Repeat::period(
-            Span::from_millis(100),
-            Span::from_millis(250),
+    // The first request is in the past, so it is skipped and only the later two are issued.
+    fork.add_job(Job {
+        at: SimDuration::ZERO,
+        repeat: Some(Repeat::periodic(
+            SimDuration::from_millis(100),
+            SimDuration::from_millis(250),
         )),
         nodes: vec![NodeId(1)],
-        request: Word(2),
-        again: |word, _| *word,
+        request: Payload(2),
+        nth_request: |payload, _| *payload,
     });
     assert_eq!(sim.run().counters.requests, 1);
     assert_eq!(fork.run().counters.requests, 3);
 }
 
-/// A run without an end in sight leaves a partition that flaps behind its last event.
+/// A run that hits its time limit leaves a partition flapping after its last event.
 #[test]
-fn the_state_of_a_run_that_is_over_has_a_hash() {
+fn finished_run_can_be_hashed() {
     let mut flapping = faults();
-    flapping.retain(|fault| matches!(fault.action, Action::Cut { .. }));
-    flapping[0].lasting = Lasting::Forever;
+    flapping.retain(|fault| matches!(fault.action, Action::Partition { .. }));
+    flapping[0].duration = FaultDuration::Forever;
     let mut setup = setup(1, flapping);
-    (setup.limits.when_quiescent, setup.limits.at) = (false, Span::from_millis(200));
-    let mut sim = Sim::new(setup, |_| Busybody::default());
+    (setup.limits.stop_when_quiescent, setup.limits.max_time) =
+        (false, SimDuration::from_millis(200));
+    let mut sim = Sim::new(setup, |_| AllEffects::default());
     sim.run();
     assert_eq!(sim.state_hash(), sim.fork().state_hash());
 }
 
 #[test]
-#[should_panic(expected = "a simulation is run once")]
-fn an_outcome_is_told_once() {
+#[should_panic(expected = "the simulation has already finished")]
+fn running_twice_panics() {
     let mut sim = sim(setup(1, vec![]));
     sim.run();
     sim.run();

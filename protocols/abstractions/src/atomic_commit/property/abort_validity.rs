@@ -1,36 +1,47 @@
-//! Abort-validity (NBAC2): nobody aborts for nothing.
+//! The abort-validity property of atomic commit.
 
 use alloc::format;
 
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 
-use crate::atomic_commit::port::{AtomicCommit, Outcome};
+use crate::atomic_commit::port::{AtomicCommit, TransactionOutcome};
 use crate::consensus::{Decide, Propose};
 
-/// The checker.
+/// Checker for abort-validity (NBAC2): a process decides to abort only if some process has previously proposed to
+/// abort, crashed, omitted a message or become Byzantine.
+///
+/// Decisions of Byzantine and excluded processes are ignored.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct AbortValidity {
     failures: FailurePattern,
-    /// Somebody has proposed to abort, has crashed or has failed.
+    /// Whether some process has proposed to abort or has failed.
     has_reason: bool,
     decisions: u64,
 }
 
 impl Property<AtomicCommit> for AbortValidity {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, AtomicCommit>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, AtomicCommit>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match fact {
-            Fact::Requested(_, Propose(Outcome::Abort))
-            | Fact::Crashed(_)
-            | Fact::Omitted(_)
-            | Fact::Failed(_) => {
+            Observation::Requested(_, Propose(TransactionOutcome::Abort))
+            | Observation::Crashed(_)
+            | Observation::Omitted(_)
+            | Observation::Byzantine(_) => {
                 self.has_reason = true;
             }
-            Fact::Indicated(node, Decide(decision)) if !self.failures.has_failed(*node) => {
+            Observation::Indicated(node, Decide(decision))
+                if !self.failures.is_untrusted(*node) =>
+            {
                 self.decisions += 1;
-                if *decision == Outcome::Abort && !self.has_reason {
+                if *decision == TransactionOutcome::Abort && !self.has_reason {
                     let what = format!(
-                        "node {} decided to abort, though nobody had proposed that or crashed",
+                        "node {} decided to abort, although no node had voted to abort or crashed",
                         node.0
                     );
                     return Err(Violation::new(moment, &[*node], what));
@@ -41,7 +52,7 @@ impl Property<AtomicCommit> for AbortValidity {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.decisions, "decision")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.decisions, "decision")
     }
 }

@@ -1,26 +1,31 @@
-//! Commit-validity (NBAC3): each process has a veto.
+//! The commit-validity property of atomic commit.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 
-use crate::atomic_commit::port::{AtomicCommit, Outcome};
+use crate::atomic_commit::port::{AtomicCommit, TransactionOutcome};
 use crate::consensus::{Decide, Propose};
 
-/// The checker.
+/// Checker for commit-validity (NBAC3): a process decides to commit only if all processes have previously proposed to
+/// commit.
+///
+/// Only the first proposal of each process counts. Decisions of Byzantine and excluded processes are ignored.
 #[derive(Clone, Debug, Hash)]
 pub struct CommitValidity {
     nodes: u32,
     failures: FailurePattern,
-    /// What each process proposed first.
-    proposed: BTreeMap<NodeId, Outcome>,
+    /// The first proposal of each process.
+    proposed: BTreeMap<NodeId, TransactionOutcome>,
     decisions: u64,
 }
 
 impl CommitValidity {
-    /// For so many processes.
+    /// Creates a checker for `nodes` processes.
     #[must_use]
     pub const fn new(nodes: u32) -> Self {
         CommitValidity {
@@ -33,19 +38,26 @@ impl CommitValidity {
 }
 
 impl Property<AtomicCommit> for CommitValidity {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, AtomicCommit>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, AtomicCommit>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match fact {
-            Fact::Requested(node, Propose(proposal)) => {
+            Observation::Requested(node, Propose(proposal)) => {
                 self.proposed.entry(*node).or_insert(*proposal);
             }
-            Fact::Indicated(node, Decide(decision)) if !self.failures.has_failed(*node) => {
+            Observation::Indicated(node, Decide(decision))
+                if !self.failures.is_untrusted(*node) =>
+            {
                 self.decisions += 1;
-                let agrees = |other: &NodeId| self.proposed.get(other) == Some(&Outcome::Commit);
+                let agrees =
+                    |other: &NodeId| self.proposed.get(other) == Some(&TransactionOutcome::Commit);
                 let other = (0..self.nodes).map(NodeId).find(|other| !agrees(other));
-                if let (Outcome::Commit, Some(other)) = (decision, other) {
+                if let (TransactionOutcome::Commit, Some(other)) = (decision, other) {
                     let what = format!(
-                        "node {} decided to commit, and node {} had not proposed that",
+                        "node {} decided to commit, but node {} had not voted to commit",
                         node.0, other.0
                     );
                     return Err(Violation::new(moment, &[*node, other], what));
@@ -56,7 +68,7 @@ impl Property<AtomicCommit> for CommitValidity {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.decisions, "decision")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.decisions, "decision")
     }
 }

@@ -1,60 +1,60 @@
-//! What atomic commit promises, and who checks it (CGR module 6.6).
+//! Properties of non-blocking atomic commit and their checkers (CGR module 6.6).
 
 mod abort_validity;
 mod commit_validity;
 
 use alloc::boxed::Box;
 
-use sim_core::kernel::property::{About, Kind, Property};
+use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
 
-use super::port::{AtomicCommit, Outcome};
+use super::port::{AtomicCommit, TransactionOutcome};
 use crate::consensus::property::{Agreement, Due, Integrity, Termination};
 pub use abort_validity::AbortValidity;
 pub use commit_validity::CommitValidity;
 
-/// The properties that can be asked of atomic commit.
-pub const ASKABLE: &[About] = &[
-    About {
+/// The properties of atomic commit that a scenario can assert.
+pub const ASKABLE: &[PropertyInfo] = &[
+    PropertyInfo {
         name: "termination",
         number: "NBAC1",
-        kind: Kind::Liveness,
-        meaning: "Once all correct processes have proposed, each of them eventually decides.",
+        kind: PropertyKind::Liveness,
+        description: "Once all correct processes have proposed, each of them eventually decides.",
     },
-    About {
+    PropertyInfo {
         name: "abort_validity",
         number: "NBAC2",
-        kind: Kind::Safety,
-        meaning: "A process decides to abort only if some process has proposed that, or has crashed.",
+        kind: PropertyKind::Safety,
+        description: "A process decides to abort only if some process has proposed that, or has crashed.",
     },
-    About {
+    PropertyInfo {
         name: "commit_validity",
         number: "NBAC3",
-        kind: Kind::Safety,
-        meaning: "A process decides to commit only if all processes have proposed that.",
+        kind: PropertyKind::Safety,
+        description: "A process decides to commit only if all processes have proposed that.",
     },
-    About {
+    PropertyInfo {
         name: "integrity",
         number: "NBAC4",
-        kind: Kind::Safety,
-        meaning: "No process decides twice; what it says again in the instant of its recovery is its log, and does not count.",
+        kind: PropertyKind::Safety,
+        description: "No process decides twice. Repeating a logged decision at recovery does not count.",
     },
-    About {
+    PropertyInfo {
         name: "uniform_agreement",
         number: "NBAC5",
-        kind: Kind::Safety,
-        meaning: "No two processes, correct or faulty, decide differently.",
+        kind: PropertyKind::Safety,
+        description: "No two processes, correct or faulty, decide differently.",
     },
 ];
 
-/// The checker of the property `name` among so many processes, if there is one.
+/// Returns the checker of the property `name` for `nodes` processes, or `None` if the name is unknown.
 #[must_use]
 pub fn checker(name: &str, nodes: u32) -> Option<Box<dyn Property<AtomicCommit>>> {
     Some(match name {
         "termination" => Box::new(Termination::new(nodes, Due::OnceAllProposed)),
         "abort_validity" => Box::new(AbortValidity::default()),
         "commit_validity" => Box::new(CommitValidity::new(nodes)),
-        "integrity" => Box::new(Integrity::<Outcome>::new()),
-        "uniform_agreement" => Box::new(Agreement::<Outcome>::uniform()),
+        "integrity" => Box::new(Integrity::<TransactionOutcome>::new()),
+        "uniform_agreement" => Box::new(Agreement::<TransactionOutcome>::uniform()),
         _ => return None,
     })
 }

@@ -1,39 +1,42 @@
-//! Happens-before among the events of a port, as sets: each event with all that came before it. No clock is involved.
+//! The happens-before relation among the events at a port. Each event stores its causal past as a set, so the relation
+//! does not depend on the clock under test.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{Fact, FailurePattern, Moment};
+use sim_core::kernel::property::{FailurePattern, Moment, Observation};
 
 use crate::clock::Timestamp;
-use crate::clock::port::{Clocked, Said};
+use crate::clock::port::{Clocked, Indication};
 
-/// How many events of a run are judged; memory grows with its square.
+/// The maximum number of events that are checked per run. Memory use is quadratic in this number.
 const EVENTS_MAX: usize = 1_024;
 
-/// The history of a group.
+/// The causal history of a group of processes.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Causality<P, T> {
     events: Vec<StampedEvent<P, T>>,
-    /// The last event of each process.
+    /// The index of each process's latest event.
     last: BTreeMap<NodeId, usize>,
-    /// The casts, as their deliveries name them: origin, payload and stamp.
+    /// The index of each broadcast event, keyed by the fields that identify it in a delivery: sender, payload and
+    /// timestamp.
     casts: BTreeMap<(NodeId, P, T), usize>,
     failures: FailurePattern,
-    /// Events beyond those that are judged.
+    /// The number of events that were not recorded because [`EVENTS_MAX`] was reached.
     pub(super) more: u64,
 }
 
-/// One event.
+/// A timestamped broadcast or delivery event.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct StampedEvent<P, T> {
     pub(super) node: NodeId,
-    pub(super) said: Said<P, T>,
-    /// Its process had deviated from its algorithm: what it says means nothing, though it may have caused something.
+    pub(super) said: Indication<P, T>,
+    /// Whether the process was Byzantine or excluded at the time. The timestamp of such an event is not checked, but
+    /// the event can still cause other events.
     pub(super) failed: bool,
-    /// All that came before it, a bit an event.
+    /// The causal past: bit `i` is set if event `i` happened before this event.
     past: Vec<u64>,
 }
 
@@ -48,16 +51,16 @@ impl<P: Payload, T: Timestamp> Causality<P, T> {
         }
     }
 
-    /// Takes a fact down; true if it was an event.
+    /// Processes an observation. Returns whether it was recorded as a new event.
     pub(super) fn see<G: Guarantee>(
         &mut self,
         moment: Moment,
-        fact: &Fact<'_, Clocked<P, T, G>>,
+        fact: &Observation<'_, Clocked<P, T, G>>,
     ) -> bool {
-        self.failures.see(moment, fact);
+        self.failures.observe(moment, fact);
         match fact {
-            Fact::Indicated(_, _) if self.events.len() == EVENTS_MAX => self.more += 1,
-            Fact::Indicated(node, said) => {
+            Observation::Indicated(_, _) if self.events.len() == EVENTS_MAX => self.more += 1,
+            Observation::Indicated(node, said) => {
                 self.happens(*node, said);
                 return true;
             }
@@ -66,17 +69,19 @@ impl<P: Payload, T: Timestamp> Causality<P, T> {
         false
     }
 
-    fn happens(&mut self, node: NodeId, said: &Said<P, T>) {
+    fn happens(&mut self, node: NodeId, said: &Indication<P, T>) {
         let place = self.events.len();
         let before = self.last.insert(node, place);
         let cause = match said {
-            Said::Cast(timed) => {
+            Indication::Cast(timed) => {
                 let name = (node, timed.payload.clone(), timed.at.clone());
                 self.casts.insert(name, place);
                 None
             }
-            Said::Delivered { message, cast, .. } => {
-                let name = (message.origin, message.payload.clone(), cast.clone());
+            Indication::Delivered {
+                message, sent_at, ..
+            } => {
+                let name = (message.origin, message.payload.clone(), sent_at.clone());
                 self.casts.get(&name).copied()
             }
         };
@@ -90,17 +95,17 @@ impl<P: Payload, T: Timestamp> Causality<P, T> {
         self.events.push(StampedEvent {
             node,
             said: said.clone(),
-            failed: self.failures.has_failed(node),
+            failed: self.failures.is_untrusted(node),
             past,
         });
     }
 
-    /// How many events are remembered.
+    /// Returns the number of recorded events.
     pub(super) fn count(&self) -> usize {
         self.events.len()
     }
 
-    /// The newest event with every older one, and whether that happened before it.
+    /// Returns `(older, newest, happened_before)` for each event that was recorded before the newest one.
     pub(super) fn newest_with_older(
         &self,
     ) -> impl Iterator<Item = (&StampedEvent<P, T>, &StampedEvent<P, T>, bool)> {

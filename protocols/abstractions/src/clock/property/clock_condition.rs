@@ -1,40 +1,44 @@
-//! Do stamps say what happened before what? The clock condition, and its converse.
+//! The clock condition (Lamport 1978) and the strong clock condition (Mattern 1989).
 
 use alloc::format;
 use alloc::string::String;
 use core::cmp::Ordering;
 
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use sim_core::kernel::summary::summary;
 
 use super::causality::{Causality, StampedEvent};
 use crate::clock::Timestamp;
 use crate::clock::port::Clocked;
 
-/// What is asked of stamps.
+/// The variant of the clock condition to check. `C(a)` is the timestamp of event `a`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Rule {
-    /// The clock condition: what happened before has the smaller stamp.
+    /// The clock condition: if `a` happened before `b`, then `C(a) < C(b)`.
     Consistent,
-    /// And only what happened before has.
+    /// The strong clock condition: `C(a) < C(b)` if and only if `a` happened before `b`. The timestamps of concurrent
+    /// events must be incomparable.
     Characterizes,
 }
 
-/// The checker. It compares every two of the first 1,024 events.
+/// Checker for the clock condition: if one event happened before another, it has the smaller timestamp. With
+/// [`Rule::Characterizes`], the timestamps of concurrent events must also be incomparable.
+///
+/// The checker compares every pair among the first 1,024 events, except for events of Byzantine and excluded processes.
 #[derive(Clone, Debug, Hash)]
 pub struct ClockCondition<P, T> {
     rule: Rule,
     history: Causality<P, T>,
-    /// Pairs of events of which one happened before the other.
+    /// The number of pairs of events that are ordered by happens-before.
     ordered: u64,
     concurrent: u64,
-    /// Concurrent pairs whose stamps put one before the other.
+    /// The number of concurrent pairs whose timestamps are nevertheless ordered.
     look_ordered: u64,
 }
 
 impl<P: Payload, T: Timestamp> ClockCondition<P, T> {
-    /// For a group of any size.
+    /// Creates a checker for a group of any size.
     #[must_use]
     pub const fn new(rule: Rule) -> Self {
         ClockCondition {
@@ -46,15 +50,16 @@ impl<P: Payload, T: Timestamp> ClockCondition<P, T> {
         }
     }
 
-    /// Judges the newest event against all older ones.
-    fn judge(&mut self, moment: Moment) -> Result<(), Violation> {
+    /// Checks the newest event against all older ones.
+    fn check(&mut self, moment: Moment) -> Result<(), Violation> {
         let mut broken = None;
         for (old, new, before) in self.history.newest_with_older() {
             if old.failed || new.failed {
                 continue;
             }
-            let claim = old.said.at().claim(new.said.at());
-            // An older event cannot come after a newer one: whoever claims that is wrong as well.
+            let claim = old.said.timestamp().causal_cmp(new.said.timestamp());
+            // The newer event cannot have happened before the older one, so `!before` means that the two are
+            // concurrent.
             let right = match (before, self.rule) {
                 (true, _) => claim == Some(Ordering::Less),
                 (false, Rule::Consistent) => true,
@@ -64,14 +69,14 @@ impl<P: Payload, T: Timestamp> ClockCondition<P, T> {
             self.concurrent += u64::from(!before);
             self.look_ordered += u64::from(!before && claim.is_some());
             if !right {
-                broken.get_or_insert_with(|| broken_by(moment, old, new, before));
+                broken.get_or_insert_with(|| violated_by(moment, old, new, before));
             }
         }
         broken.map_or(Ok(()), Err)
     }
 }
 
-fn broken_by<P: Payload, T: Timestamp>(
+fn violated_by<P: Payload, T: Timestamp>(
     since: Moment,
     old: &StampedEvent<P, T>,
     new: &StampedEvent<P, T>,
@@ -81,11 +86,11 @@ fn broken_by<P: Payload, T: Timestamp>(
     let (old, new) = (old.node, new.node);
     let what = match before {
         true => format!(
-            "node {}: {one}, happened before node {}: {two}; the stamps do not say so",
+            "node {}: {one}, happened before node {}: {two}, but the timestamps do not reflect that",
             old.0, new.0
         ),
         false => format!(
-            "node {}: {one}, and node {}: {two}, are concurrent; the stamps put one before the other",
+            "node {}: {one}, and node {}: {two}, are concurrent, but the timestamps order them",
             old.0, new.0
         ),
     };
@@ -94,28 +99,32 @@ fn broken_by<P: Payload, T: Timestamp>(
 }
 
 impl<P: Payload, T: Timestamp, G: Guarantee> Property<Clocked<P, T, G>> for ClockCondition<P, T> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Clocked<P, T, G>>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Clocked<P, T, G>>,
+    ) -> Result<(), Violation> {
         if self.history.see(moment, fact) {
-            self.judge(moment)?;
+            self.check(moment)?;
         }
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
         if self.ordered + self.concurrent == 0 {
-            return Finding::NotExercised;
+            return CheckResult::NotExercised;
         }
         let events = self.history.count();
         let more = match self.history.more {
             0 => String::new(),
-            more => format!(" (and {more} more, not judged)"),
+            more => format!(" (and {more} more, not checked)"),
         };
         let look_ordered = match self.look_ordered {
             0 => String::new(),
             pairs => format!(", of which {pairs} look ordered"),
         };
         let (ordered, concurrent) = (self.ordered, self.concurrent);
-        Finding::Held(format!(
+        CheckResult::Held(format!(
             "{events} events{more}: {ordered} pairs in order, {concurrent} concurrent{look_ordered}"
         ))
     }

@@ -1,9 +1,10 @@
-//! What stamps promise, and who holds them against the truth (Lamport 1978; Mattern 1989).
+//! Properties of logical clocks and their checkers (Lamport 1978; Mattern 1989).
 //!
-//! The truth is happens-before among the events that bear stamps, taken from the edges of the port alone: what a process
-//! says comes after what it said before, and a delivery comes after its cast. A process has one history, over all its lives.
+//! The checkers compare timestamps with the true happens-before relation, which they derive from the indications at the
+//! port. Each event of a process follows the previous event of that process, and a delivery follows its broadcast. A
+//! process has a single history across all its incarnations.
 //!
-//! The stamps of a Byzantine process are not checked, but causality still passes through its events.
+//! The timestamps of a Byzantine process are not checked, but causality still passes through its events.
 
 mod causality;
 mod clock_condition;
@@ -11,35 +12,36 @@ mod clock_condition;
 use alloc::boxed::Box;
 
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::{About, Adapted, Kind, Property};
+use sim_core::kernel::property::{Adapted, Property, PropertyInfo, PropertyKind};
 
 use super::Timestamp;
-use super::port::{Clocked, Said};
+use super::port::{Clocked, Indication};
 use crate::multicast::property::{self as of_multicast, Promises};
 pub use clock_condition::{ClockCondition, Rule};
 
-const CONSISTENT: About = About {
+const CONSISTENT: PropertyInfo = PropertyInfo {
     name: "consistent_with_causality",
     number: "",
-    kind: Kind::Safety,
-    meaning: "If one event happened before another, their stamps say so: the clock condition.",
+    kind: PropertyKind::Safety,
+    description: "Clock condition: if one event happened before another, it has the smaller timestamp.",
 };
 
-const CHARACTERIZES: About = About {
+const CHARACTERIZES: PropertyInfo = PropertyInfo {
     name: "characterizes_causality",
     number: "",
-    kind: Kind::Safety,
-    meaning: "The stamps of two events say that one happened before the other if, and only if, it did.",
+    kind: PropertyKind::Safety,
+    description: "One event has a smaller timestamp than another if and only if it happened before the other.",
 };
 
-/// All properties that can be asked of a multicast with stamps: those of its stamps, then those of the multicast.
-pub fn askable<G: Promises>() -> impl Iterator<Item = About> {
+/// Returns the properties that a scenario can assert for a timestamped multicast: first those of the timestamps, then
+/// those of the multicast.
+pub fn askable<G: Promises>() -> impl Iterator<Item = PropertyInfo> {
     [CONSISTENT, CHARACTERIZES]
         .into_iter()
         .chain(of_multicast::askable::<G>())
 }
 
-/// The checker of the property `name` over a group of `nodes`, if there is one.
+/// Returns the checker of the property `name` for `nodes` processes, or `None` if the name is unknown.
 #[must_use]
 pub fn checker<P: Payload, T: Timestamp, G: Promises>(
     name: &str,
@@ -48,15 +50,16 @@ pub fn checker<P: Payload, T: Timestamp, G: Promises>(
     Some(match name {
         "consistent_with_causality" => Box::new(ClockCondition::new(Rule::Consistent)),
         "characterizes_causality" => Box::new(ClockCondition::new(Rule::Characterizes)),
-        // What the multicast underneath promises: its own checkers, shown what it delivered without the stamps.
+        // Properties of the underlying multicast use the multicast checkers, which observe the deliveries without
+        // timestamps.
         name => {
             let property = of_multicast::checker::<P, G>(name, nodes)?;
             Box::new(Adapted::new(
                 property,
                 |cast| Some(cast),
                 |said| match said {
-                    Said::Delivered { message, .. } => Some(message),
-                    Said::Cast(_) => None,
+                    Indication::Delivered { message, .. } => Some(message),
+                    Indication::Cast(_) => None,
                 },
             ))
         }

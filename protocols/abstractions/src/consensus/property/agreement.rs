@@ -1,23 +1,25 @@
-//! Agreement (C4) and uniform agreement (UC4, NBAC5): nobody decides differently.
-//!
-//! Until it crashes, a process counts as correct: without the crash the same run could have gone on.
-//!
-//! The property is checked on every prefix of the run: two processes must not both be correct after deciding differently.
+//! The agreement and uniform agreement properties of consensus and atomic commit.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Payload, Port};
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 use sim_core::kernel::summary::summary;
 
 use crate::consensus::port::Decide;
 
-/// The checker.
+/// Checker for agreement (C4): no two correct processes decide differently. Uniform agreement (UC4, NBAC5) also covers
+/// processes that crash or omit messages. Byzantine and excluded processes are always ignored.
+///
+/// The property is checked on every prefix of the run. A process counts as correct until it crashes, because the same
+/// prefix could have continued without the crash. It is correct again after it recovers.
 #[derive(Clone, Debug, Hash)]
 pub struct Agreement<V> {
-    /// What a process decided counts after its crash, too.
+    /// Whether the decisions of processes that crash or omit messages also count.
     uniform: bool,
     failures: FailurePattern,
     /// The values that each process has decided, and when it last did. A second value also violates integrity.
@@ -25,13 +27,13 @@ pub struct Agreement<V> {
 }
 
 impl<V> Agreement<V> {
-    /// Among correct processes.
+    /// Creates a checker for agreement among correct processes.
     #[must_use]
     pub const fn among_correct() -> Self {
         Agreement::new(false)
     }
 
-    /// Among all that follow their algorithm as long as they are up.
+    /// Creates a checker for uniform agreement, which covers all processes that are neither Byzantine nor excluded.
     #[must_use]
     pub const fn uniform() -> Self {
         Agreement::new(true)
@@ -47,10 +49,10 @@ impl<V> Agreement<V> {
 }
 
 impl<V: Payload> Agreement<V> {
-    /// Does another one that counts contradict what this process has decided?
-    fn judge(&self, node: NodeId) -> Result<(), Violation> {
+    /// Returns a violation if `node` and another process that the property covers have decided differently.
+    fn check(&self, node: NodeId) -> Result<(), Violation> {
         let counts = |node: NodeId| match self.uniform {
-            true => !self.failures.has_failed(node),
+            true => !self.failures.is_untrusted(node),
             false => self.failures.is_correct(node),
         };
         let Some(own) = self.decided.get(&node).filter(|_| counts(node)) else {
@@ -72,43 +74,43 @@ impl<V: Payload> Agreement<V> {
             node.0, other.0
         );
         Err(Violation {
-            before: Some(*before),
+            conflicts_with: Some(*before),
             ..Violation::new(*at, &[node, *other], what)
         })
     }
 }
 
 impl<V: Payload, P: Port<Indication = Decide<V>>> Property<P> for Agreement<V> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, P>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, P>) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match fact {
-            Fact::Indicated(node, Decide(value)) if !self.failures.has_failed(*node) => {
+            Observation::Indicated(node, Decide(value)) if !self.failures.is_untrusted(*node) => {
                 let values = self.decided.entry(*node).or_default();
                 values.insert(value.clone(), moment);
-                self.judge(*node)
+                self.check(*node)
             }
-            // It is correct again, and so is what it decided before.
-            Fact::Recovered(node) if self.failures.is_correct(*node) => self.judge(*node),
+            // The process is correct again, so its earlier decisions count again.
+            Observation::Recovered(node) if self.failures.is_correct(*node) => self.check(*node),
             _ => Ok(()),
         }
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.decided.len() as u64, "decision")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.decided.len() as u64, "decision")
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::broken::is_violated;
     use crate::consensus::property::checker;
     use crate::consensus::{Consensus, Uniform};
+    use crate::test_support::is_violated;
 
     type Port = Consensus<u8, Uniform>;
 
-    const fn decide(node: u32, value: &'static Decide<u8>) -> (u64, Fact<'static, Port>) {
-        (0, Fact::Indicated(NodeId(node), value))
+    const fn decide(node: u32, value: &'static Decide<u8>) -> (u64, Observation<'static, Port>) {
+        (0, Observation::Indicated(NodeId(node), value))
     }
 
     #[test]
@@ -125,7 +127,7 @@ mod tests {
     fn only_uniform_agreement_applies_to_a_process_that_omits_messages() {
         let facts = [
             decide(0, &Decide(1)),
-            (0, Fact::Omitted(NodeId(1))),
+            (0, Observation::Omitted(NodeId(1))),
             decide(1, &Decide(2)),
         ];
         assert!(!is_violated(checker("agreement", 2), &facts));

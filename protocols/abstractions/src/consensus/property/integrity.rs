@@ -1,18 +1,21 @@
-//! Integrity (C3, NBAC4): nobody decides twice.
-//!
-//! In the instant of its recovery, a process may repeat its decision once.
+//! The integrity property of consensus and atomic commit.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Payload, Port};
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 use sim_core::kernel::summary::summary;
 
 use crate::consensus::port::Decide;
 
-/// The checker.
+/// Checker for integrity (C3, NBAC4): no process decides twice.
+///
+/// At the instant of its recovery, a process may replay the same decision once from its log. Decisions of Byzantine and
+/// excluded processes are ignored.
 #[derive(Clone, Debug, Hash)]
 pub struct Integrity<V> {
     failures: FailurePattern,
@@ -23,7 +26,7 @@ pub struct Integrity<V> {
 struct Decision<V> {
     value: V,
     at: Moment,
-    /// The process has said it in its present life.
+    /// Whether the process has reported the decision in its current incarnation.
     said: bool,
 }
 
@@ -34,7 +37,7 @@ impl<V> Default for Integrity<V> {
 }
 
 impl<V> Integrity<V> {
-    /// For any number of processes.
+    /// Creates a checker for any number of processes.
     #[must_use]
     pub const fn new() -> Self {
         Integrity {
@@ -45,11 +48,11 @@ impl<V> Integrity<V> {
 }
 
 impl<V: Payload, P: Port<Indication = Decide<V>>> Property<P> for Integrity<V> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, P>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, P>) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match fact {
-            Fact::Indicated(node, Decide(value)) if !self.failures.has_failed(*node) => {
-                let recovers = self.failures.recovery(*node, moment).is_some();
+            Observation::Indicated(node, Decide(value)) if !self.failures.is_untrusted(*node) => {
+                let recovers = self.failures.recovery_at(*node, moment).is_some();
                 let Some(known) = self.decided.get_mut(node) else {
                     let decision = Decision {
                         value: value.clone(),
@@ -65,12 +68,12 @@ impl<V: Payload, P: Port<Indication = Decide<V>>> Property<P> for Integrity<V> {
                     let (first, second) = (summary(&known.value), summary(value));
                     let what = format!("node {} decided {first}, and then {second}", node.0);
                     return Err(Violation {
-                        before: Some(known.at),
+                        conflicts_with: Some(known.at),
                         ..Violation::new(moment, &[*node], what)
                     });
                 }
             }
-            Fact::Crashed(node) => {
+            Observation::Crashed(node) => {
                 if let Some(known) = self.decided.get_mut(node) {
                     known.said = false;
                 }
@@ -80,7 +83,7 @@ impl<V: Payload, P: Port<Indication = Decide<V>>> Property<P> for Integrity<V> {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.decided.len() as u64, "decision")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.decided.len() as u64, "decision")
     }
 }

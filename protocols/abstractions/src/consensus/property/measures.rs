@@ -1,41 +1,42 @@
-//! What can be measured at consensus: how long a decision takes.
+//! Consensus metrics.
 
 use alloc::collections::BTreeSet;
 use alloc::vec;
 
-use sim_core::kernel::distribution::Distribution;
+use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Payload, Port};
 use sim_core::kernel::property::{
-    End, Fact, Finding, Measure, Metric, Moment, Property, Quantity, Violation,
+    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
+    Violation,
 };
 use sim_core::kernel::time::SimTime;
 
 use crate::consensus::port::{Decide, Propose};
 
-/// The observer.
+/// An observer that measures the time from the first proposal in the run to the first decision of each process.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Measures {
     first: Option<SimTime>,
     decided: BTreeSet<NodeId>,
-    times: Distribution,
+    times: Histogram,
 }
 
 impl Measures {
-    /// What it finds.
-    pub const METRICS: &'static [Metric] = &[Metric::times(
+    /// The metrics that this observer reports.
+    pub const METRICS: &'static [Metric] = &[Metric::durations(
         "decision_time",
         "time from the first proposal until a node decides",
     )];
 }
 
 impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property<P> for Measures {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, P>) -> Result<(), Violation> {
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, P>) -> Result<(), Violation> {
         match fact {
-            Fact::Requested(..) => {
+            Observation::Requested(..) => {
                 self.first.get_or_insert(moment.at);
             }
-            Fact::Indicated(node, _) if self.decided.insert(*node) => {
+            Observation::Indicated(node, _) if self.decided.insert(*node) => {
                 let first = self.first.unwrap_or(moment.at);
                 self.times.add(first, moment);
             }
@@ -44,10 +45,10 @@ impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::Measured(vec![Measure {
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::Measured(vec![Measurement {
             name: "decision_time",
-            quantity: Quantity::Times(self.times.clone()),
+            value: MeasuredValue::Durations(self.times.clone()),
         }])
     }
 }

@@ -1,6 +1,7 @@
-//! What consensus promises, and who checks it (CGR 5.1, 5.2 and 5.5).
+//! Properties of consensus and their checkers (CGR 5.1, 5.2 and 5.5).
 //!
-//! The checkers look at proposals and decisions only, so they judge every port at which processes propose and decide.
+//! The checkers observe only proposals and decisions, so they work for any port with `Propose` requests and `Decide`
+//! indications.
 
 mod agreement;
 mod integrity;
@@ -11,7 +12,7 @@ mod validity;
 use alloc::boxed::Box;
 
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{About, Kind, Property};
+use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
 
 use super::port::{Consensus, Randomized, Uniform};
 pub use agreement::Agreement;
@@ -20,14 +21,14 @@ pub use measures::Measures;
 pub use termination::{Due, Termination};
 pub use validity::Validity;
 
-/// A guarantee of consensus, as the list of properties that make it up.
+/// The properties that make up a consensus guarantee.
 pub trait Promises: Guarantee {
-    /// Its properties, with their numbers in the literature.
-    const PROMISED: &'static [About];
+    /// The guaranteed properties, with their labels in the literature.
+    const PROMISED: &'static [PropertyInfo];
 }
 
 impl Promises for Uniform {
-    const PROMISED: &'static [About] = &[
+    const PROMISED: &'static [PropertyInfo] = &[
         TERMINATION.numbered("UC1"),
         VALIDITY.numbered("UC2"),
         INTEGRITY.numbered("UC3"),
@@ -36,7 +37,7 @@ impl Promises for Uniform {
 }
 
 impl Promises for Randomized {
-    const PROMISED: &'static [About] = &[
+    const PROMISED: &'static [PropertyInfo] = &[
         TERMINATION.numbered("RC1"),
         VALIDITY.numbered("RC2"),
         INTEGRITY.numbered("RC3"),
@@ -44,48 +45,49 @@ impl Promises for Randomized {
     ];
 }
 
-/// One run has no probability: of the randomized kind it asks the same.
-const TERMINATION: About = About {
+/// Randomized consensus terminates with probability 1. A single run cannot show a probability, so the same check
+/// applies to both variants.
+const TERMINATION: PropertyInfo = PropertyInfo {
     name: "termination",
     number: "C1",
-    kind: Kind::Liveness,
-    meaning: "Once a correct process has proposed, every correct process eventually decides.",
+    kind: PropertyKind::Liveness,
+    description: "Once a correct process has proposed, every correct process eventually decides.",
 };
 
-const VALIDITY: About = About {
+const VALIDITY: PropertyInfo = PropertyInfo {
     name: "validity",
     number: "C2",
-    kind: Kind::Safety,
-    meaning: "If a process decides a value, some process has proposed it.",
+    kind: PropertyKind::Safety,
+    description: "If a process decides a value, some process has proposed it.",
 };
 
-const INTEGRITY: About = About {
+const INTEGRITY: PropertyInfo = PropertyInfo {
     name: "integrity",
     number: "C3",
-    kind: Kind::Safety,
-    meaning: "No process decides twice; what it says again in the instant of its recovery is its log, and does not count.",
+    kind: PropertyKind::Safety,
+    description: "No process decides twice. Repeating a logged decision at recovery does not count.",
 };
 
-const AGREEMENT: About = About {
+const AGREEMENT: PropertyInfo = PropertyInfo {
     name: "agreement",
     number: "C4",
-    kind: Kind::Safety,
-    meaning: "No two correct processes decide differently.",
+    kind: PropertyKind::Safety,
+    description: "No two correct processes decide differently.",
 };
 
-const UNIFORM_AGREEMENT: About = About {
+const UNIFORM_AGREEMENT: PropertyInfo = PropertyInfo {
     name: "uniform_agreement",
     number: "UC4",
-    kind: Kind::Safety,
-    meaning: "No two processes, correct or faulty, decide differently.",
+    kind: PropertyKind::Safety,
+    description: "No two processes, correct or faulty, decide differently.",
 };
 
-/// All properties that can be asked of consensus with the guarantee `G`: those it promises, then the others.
-pub fn askable<G: Promises>() -> impl Iterator<Item = About> {
-    About::askable(G::PROMISED, &[AGREEMENT, UNIFORM_AGREEMENT])
+/// Returns the properties that a scenario can assert for consensus: first those that `G` guarantees, then the others.
+pub fn askable<G: Promises>() -> impl Iterator<Item = PropertyInfo> {
+    PropertyInfo::assertable(G::PROMISED, &[AGREEMENT, UNIFORM_AGREEMENT])
 }
 
-/// The checker of the property `name` among so many processes, if there is one.
+/// Returns the checker of the property `name` for `nodes` processes, or `None` if the name is unknown.
 #[must_use]
 pub fn checker<V: Payload, G: Guarantee>(
     name: &str,

@@ -1,7 +1,4 @@
-//! Termination (C1, NBAC1): everybody decides in the end.
-//!
-//! In consensus, a crash erases the proposal of a process; in atomic commit it does not. A process that joins later has to decide only if
-//! it proposes.
+//! The termination property of consensus and atomic commit.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -9,22 +6,26 @@ use alloc::format;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Payload, Port};
 use sim_core::kernel::property::{
-    End, Fact, FailurePattern, Finding, Moment, Property, Settlement, Violation,
+    CheckResult, FailurePattern, Moment, ObligationSummary, Observation, Property, RunEnd,
+    Violation,
 };
 use sim_core::kernel::time::SimTime;
 
 use crate::consensus::port::{Decide, Propose};
 
-/// From when on decisions are due.
+/// The condition under which all correct processes must decide.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Due {
-    /// Once a correct process has proposed. Who crashes has forgotten what it proposed.
+    /// Some correct process has proposed, as in consensus. A crash erases the proposal of a process.
     OnceOneProposed,
-    /// Once all correct processes have proposed, in whichever of their lives.
+    /// All correct processes have proposed, as in atomic commit. A proposal from any incarnation counts.
     OnceAllProposed,
 }
 
-/// The checker.
+/// Checker for termination (C1, NBAC1): every correct process eventually decides.
+///
+/// The time limit starts when the [`TerminationTrigger`] holds. A process that joins after that point must decide only
+/// if it proposes, and its time limit starts at its own proposal.
 #[derive(Clone, Debug, Hash)]
 pub struct Termination {
     nodes: u32,
@@ -35,7 +36,7 @@ pub struct Termination {
 }
 
 impl Termination {
-    /// For so many processes.
+    /// Creates a checker for `nodes` processes.
     #[must_use]
     pub const fn new(nodes: u32, due: Due) -> Self {
         Termination {
@@ -47,7 +48,7 @@ impl Termination {
         }
     }
 
-    /// Since when all correct processes have to decide, if they have to.
+    /// Returns the moment from which all correct processes must decide, or `None` if the trigger does not hold.
     fn since(&self) -> Option<Moment> {
         let mut correct = self.failures.correct(self.nodes);
         match self.due {
@@ -67,16 +68,16 @@ impl Termination {
 impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property<P>
     for Termination
 {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, P>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, P>) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match fact {
-            Fact::Requested(node, _) => {
+            Observation::Requested(node, _) => {
                 self.proposed.entry(*node).or_insert(moment);
             }
-            Fact::Indicated(node, _) => {
+            Observation::Indicated(node, _) => {
                 self.decided.entry(*node).or_insert(moment.at);
             }
-            Fact::Crashed(node) if self.due == Due::OnceOneProposed => {
+            Observation::Crashed(node) if self.due == Due::OnceOneProposed => {
                 self.proposed.remove(node);
             }
             _ => (),
@@ -84,24 +85,30 @@ impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let Some(since) = self.since() else {
-            return Finding::NotExercised;
+            return CheckResult::NotExercised;
         };
-        let mut settlement = Settlement::default();
+        let mut settlement = ObligationSummary::default();
         for node in self.failures.correct(self.nodes) {
-            // Who joined later owes a decision only if it has proposed itself.
+            // A process that joined later must decide only if it has proposed.
             let own = self.proposed.get(&node).copied();
             let mut asked = [Some(since), own].into_iter().flatten();
             let is_bound = |asked: &_| self.failures.is_member_since(node, *asked);
             let Some(since) = asked.find(is_bound) else {
                 continue;
             };
-            let fate = end.fate(since.at, self.decided.get(&node).copied());
-            let what = || format!("node {} {}", node.0, fate.told("decided", "did not decide"));
+            let fate = end.obligation_status(since.at, self.decided.get(&node).copied());
+            let what = || {
+                format!(
+                    "node {} {}",
+                    node.0,
+                    fate.describe("decided", "did not decide")
+                )
+            };
             settlement.add(since, fate, &[node], &what);
         }
         let count = settlement.count;
-        settlement.finding("node", format!("{count} correct nodes decided"))
+        settlement.into_result("node", format!("{count} correct nodes decided"))
     }
 }

@@ -1,15 +1,19 @@
-//! Validity (C2): nobody decides what nobody has proposed.
+//! The validity property of consensus.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
 
 use sim_core::kernel::port::{Payload, Port};
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 use sim_core::kernel::summary::summary;
 
 use crate::consensus::port::{Decide, Propose};
 
-/// The checker.
+/// Checker for validity (C2): if a process decides a value, some process has previously proposed that value.
+///
+/// Decisions of Byzantine and excluded processes are ignored.
 #[derive(Clone, Debug, Hash)]
 pub struct Validity<V> {
     failures: FailurePattern,
@@ -24,7 +28,7 @@ impl<V> Default for Validity<V> {
 }
 
 impl<V> Validity<V> {
-    /// For any number of processes.
+    /// Creates a checker for any number of processes.
     #[must_use]
     pub const fn new() -> Self {
         Validity {
@@ -38,16 +42,16 @@ impl<V> Validity<V> {
 impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property<P>
     for Validity<V>
 {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, P>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, P>) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match fact {
-            Fact::Requested(_, Propose(value)) => {
+            Observation::Requested(_, Propose(value)) => {
                 self.proposed.insert(value.clone());
             }
-            Fact::Indicated(node, Decide(value)) if !self.failures.has_failed(*node) => {
+            Observation::Indicated(node, Decide(value)) if !self.failures.is_untrusted(*node) => {
                 if !self.proposed.contains(value) {
                     let value = summary(value);
-                    let what = format!("node {} decided {value}, which nobody proposed", node.0);
+                    let what = format!("node {} decided {value}, which no node proposed", node.0);
                     return Err(Violation::new(moment, &[*node], what));
                 }
                 self.decisions += 1;
@@ -57,7 +61,7 @@ impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.decisions, "decision")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.decisions, "decision")
     }
 }

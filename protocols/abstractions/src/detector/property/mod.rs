@@ -1,8 +1,8 @@
-//! What a failure detector promises, and who checks it (CGR ch. 2.6).
+//! Properties of failure detectors and their checkers (CGR §2.6).
 //!
-//! A process is correct if it is up and has never deviated from its algorithm. Of one that deviates nothing is asked: it
-//! may say what it likes, and whoever suspects it is not wrong. What a process that crashed had suspected is forgotten,
-//! as it is by the process itself.
+//! A process is correct if it is up and has never omitted a message or deviated from its algorithm. The checkers ignore
+//! the suspicions of a Byzantine process, and suspecting such a process is never a violation. A crash erases the
+//! suspicions of the crashed process.
 
 mod eventual_strong_accuracy;
 mod quality;
@@ -13,58 +13,59 @@ mod suspicions;
 use alloc::boxed::Box;
 
 use sim_core::kernel::port::Guarantee;
-use sim_core::kernel::property::{About, Kind, Property};
+use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
 
 use super::port::{Accurate, Detector, EventuallyAccurate};
 pub use eventual_strong_accuracy::EventualStrongAccuracy;
-pub use quality::Quality;
+pub use quality::DetectorMetrics;
 pub use strong_accuracy::StrongAccuracy;
 pub use strong_completeness::StrongCompleteness;
 
-/// A guarantee of a failure detector, as the list of properties that make it up.
+/// The properties that make up a failure detector guarantee.
 pub trait Promises: Guarantee {
-    /// Its properties, with their numbers in the literature.
-    const PROMISED: &'static [About];
+    /// The guaranteed properties, with their labels in the literature.
+    const PROMISED: &'static [PropertyInfo];
 }
 
 impl Promises for Accurate {
-    const PROMISED: &'static [About] = &[STRONG_COMPLETENESS, STRONG_ACCURACY];
+    const PROMISED: &'static [PropertyInfo] = &[STRONG_COMPLETENESS, STRONG_ACCURACY];
 }
 
 impl Promises for EventuallyAccurate {
-    const PROMISED: &'static [About] = &[
+    const PROMISED: &'static [PropertyInfo] = &[
         STRONG_COMPLETENESS.numbered("EPFD1"),
         EVENTUAL_STRONG_ACCURACY,
     ];
 }
 
-const STRONG_COMPLETENESS: About = About {
+const STRONG_COMPLETENESS: PropertyInfo = PropertyInfo {
     name: "strong_completeness",
     number: "PFD1",
-    kind: Kind::Liveness,
-    meaning: "Eventually every process that crashes is permanently suspected by every correct process.",
+    kind: PropertyKind::Liveness,
+    description: "Eventually every process that crashes is permanently suspected by every correct process.",
 };
 
-const STRONG_ACCURACY: About = About {
+const STRONG_ACCURACY: PropertyInfo = PropertyInfo {
     name: "strong_accuracy",
     number: "PFD2",
-    kind: Kind::Safety,
-    meaning: "If a process is suspected by any process, it has crashed.",
+    kind: PropertyKind::Safety,
+    description: "If a process is suspected by any process, it has crashed.",
 };
 
-const EVENTUAL_STRONG_ACCURACY: About = About {
+const EVENTUAL_STRONG_ACCURACY: PropertyInfo = PropertyInfo {
     name: "eventual_strong_accuracy",
     number: "EPFD2",
-    kind: Kind::Liveness,
-    meaning: "Once the system has been free of temporary faults for some time, no correct process is suspected by any correct process.",
+    kind: PropertyKind::Liveness,
+    description: "Once the system has been free of temporary faults for some time, no correct process is suspected by any correct process.",
 };
 
-/// All properties that can be asked of a detector with the guarantee `G`: those it promises, then those it does not.
-pub fn askable<G: Promises>() -> impl Iterator<Item = About> {
-    About::askable(G::PROMISED, &[STRONG_ACCURACY, EVENTUAL_STRONG_ACCURACY])
+/// Returns the properties that a scenario can assert for a failure detector: first those that `G` guarantees, then the
+/// others.
+pub fn askable<G: Promises>() -> impl Iterator<Item = PropertyInfo> {
+    PropertyInfo::assertable(G::PROMISED, &[STRONG_ACCURACY, EVENTUAL_STRONG_ACCURACY])
 }
 
-/// The checker of the property `name` over a group of `nodes`, if there is one.
+/// Returns the checker of the property `name` for `nodes` processes, or `None` if the name is unknown.
 #[must_use]
 pub fn checker<G: Promises>(name: &str, nodes: u32) -> Option<Box<dyn Property<Detector<G>>>> {
     Some(match name {

@@ -1,46 +1,48 @@
-//! How good a failure detector is: figures of one run, which promise nothing (Chen, Toueg, Aguilera, *On the Quality of Service of
-//! Failure Detectors*, 2002).
+//! Quality-of-service metrics for failure detectors (Chen, Toueg and Aguilera, *On the Quality of Service of Failure
+//! Detectors*, 2002).
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
 
-use sim_core::kernel::distribution::Distribution;
+use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Guarantee;
 use sim_core::kernel::property::{
-    End, Fact, FailurePattern, Finding, Measure, Metric, Moment, Property, Quantity, Violation,
+    CheckResult, FailurePattern, MeasuredValue, Measurement, Metric, Moment, Observation, Property,
+    RunEnd, Violation,
 };
 use sim_core::kernel::time::SimTime;
 
-use crate::detector::port::{Detector, Opinion};
+use crate::detector::port::{Detector, DetectorEvent};
 
-/// Sees who is suspected, and whether rightly. What failed processes say does not count.
+/// An observer that measures false suspicions and detection times. Indications of Byzantine and excluded processes are
+/// ignored.
 #[derive(Clone, Debug, Default, Hash)]
-pub struct Quality {
+pub struct DetectorMetrics {
     failures: FailurePattern,
-    /// Who is down, since when, and whether somebody has suspected it since.
+    /// For each crashed process, the time of the crash and whether any process has suspected it since.
     down: BTreeMap<NodeId, (SimTime, bool)>,
-    /// Who suspects whom wrongly, and since when.
+    /// The start time of each current false suspicion, keyed by observer and suspect.
     wrong: BTreeMap<(NodeId, NodeId), SimTime>,
     mistakes: BTreeMap<(NodeId, NodeId), u64>,
-    first: Distribution,
-    detection: Distribution,
-    lasted: Distribution,
+    first: Histogram,
+    detection: Histogram,
+    lasted: Histogram,
 }
 
-impl Quality {
-    /// What it measures.
+impl DetectorMetrics {
+    /// The metrics that this observer reports.
     pub const METRICS: &'static [Metric] = &[
         Metric::number("mistakes", "suspicions of nodes that were up"),
-        Metric::times(
+        Metric::durations(
             "mistake_duration",
-            "time from a suspicion of a node that was up until it was taken back, or the node crashed",
+            "time from a false suspicion until it is revoked or the node crashes",
         ),
-        Metric::times(
+        Metric::durations(
             "detection_time",
-            "time from a crash until a node suspects it, for each that does",
+            "time from a crash until a node suspects it, per suspecting node",
         ),
-        Metric::times(
+        Metric::durations(
             "first_detection",
             "time from a crash until the first node suspects it",
         ),
@@ -50,7 +52,8 @@ impl Quality {
         let before = self.wrong.clone();
         let has_left = self.failures.is_away(node);
         for ((observer, suspect), since) in before {
-            // Who suspected it already has found out at once; what it suspected itself is forgotten.
+            // An observer that already suspects the crashed node has a detection time of zero. The crashed node's own
+            // suspicions end.
             if suspect == node && !has_left {
                 self.detection.add(moment.at, moment);
             }
@@ -59,7 +62,7 @@ impl Quality {
                 self.lasted.add(since, moment);
             }
         }
-        // Who leaves is no crash to be found.
+        // Leaving the group is not a crash, so there is nothing to detect.
         if !has_left {
             self.down.insert(node, (moment.at, false));
         }
@@ -72,28 +75,32 @@ impl Quality {
                 self.first.add(*since, moment);
             }
             *is_found = true;
-        } else if !self.failures.has_failed(suspect) && !self.failures.is_away(suspect) {
+        } else if !self.failures.is_untrusted(suspect) && !self.failures.is_away(suspect) {
             *self.mistakes.entry((observer, suspect)).or_default() += 1;
             self.wrong.insert((observer, suspect), moment.at);
         }
     }
 }
 
-impl<G: Guarantee> Property<Detector<G>> for Quality {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Detector<G>>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+impl<G: Guarantee> Property<Detector<G>> for DetectorMetrics {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Detector<G>>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match *fact {
-            Fact::Indicated(observer, _) if self.failures.has_failed(observer) => (),
-            Fact::Indicated(observer, Opinion::Suspect(suspect)) => {
+            Observation::Indicated(observer, _) if self.failures.is_untrusted(observer) => (),
+            Observation::Indicated(observer, DetectorEvent::Suspect(suspect)) => {
                 self.suspects(observer, *suspect, moment);
             }
-            Fact::Indicated(observer, Opinion::Restore(suspect)) => {
+            Observation::Indicated(observer, DetectorEvent::Restore(suspect)) => {
                 if let Some(since) = self.wrong.remove(&(observer, *suspect)) {
                     self.lasted.add(since, moment);
                 }
             }
-            Fact::Crashed(node) => self.crashed(node, moment),
-            Fact::Recovered(node) => {
+            Observation::Crashed(node) => self.crashed(node, moment),
+            Observation::Recovered(node) => {
                 self.down.remove(&node);
             }
             _ => (),
@@ -101,15 +108,15 @@ impl<G: Guarantee> Property<Detector<G>> for Quality {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        let times = |name, times: &Distribution| Measure {
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        let times = |name, times: &Histogram| Measurement {
             name,
-            quantity: Quantity::Times(times.clone()),
+            value: MeasuredValue::Durations(times.clone()),
         };
-        Finding::Measured(vec![
-            Measure {
+        CheckResult::Measured(vec![
+            Measurement {
                 name: "mistakes",
-                quantity: Quantity::Pairs(self.mistakes.clone()),
+                value: MeasuredValue::CountPerPair(self.mistakes.clone()),
             },
             times("mistake_duration", &self.lasted),
             times("detection_time", &self.detection),
@@ -122,7 +129,7 @@ impl<G: Guarantee> Property<Detector<G>> for Quality {
 mod tests {
     use alloc::vec::Vec;
 
-    use sim_core::kernel::time::Span;
+    use sim_core::kernel::time::SimDuration;
 
     use super::*;
     use crate::detector::port::Accurate;
@@ -130,19 +137,19 @@ mod tests {
     #[test]
     fn to_suspect_who_has_left_is_neither_right_nor_wrong() {
         let [n0, n1] = [0, 1].map(NodeId);
-        let (suspect, restore) = (Opinion::Suspect(n1), Opinion::Restore(n1));
-        let facts: [Fact<'_, Detector<Accurate>>; 6] = [
-            Fact::Away(n1),
-            Fact::Crashed(n1),
-            Fact::Indicated(n0, &suspect),
-            Fact::Recovered(n1),
-            Fact::Indicated(n0, &restore),
-            Fact::Indicated(n0, &suspect),
+        let (suspect, restore) = (DetectorEvent::Suspect(n1), DetectorEvent::Restore(n1));
+        let facts: [Observation<'_, Detector<Accurate>>; 6] = [
+            Observation::Away(n1),
+            Observation::Crashed(n1),
+            Observation::Indicated(n0, &suspect),
+            Observation::Recovered(n1),
+            Observation::Indicated(n0, &restore),
+            Observation::Indicated(n0, &suspect),
         ];
-        let mut quality = Quality::default();
+        let mut quality = DetectorMetrics::default();
         let mistakes = facts.iter().zip(1..).map(|(fact, event)| {
             let at = SimTime::ZERO;
-            assert_eq!(quality.see(Moment { at, event }, fact), Ok(()));
+            assert_eq!(quality.observe(Moment { at, event }, fact), Ok(()));
             quality.mistakes.len()
         });
         assert_eq!(mistakes.collect::<Vec<_>>(), [0, 0, 0, 0, 0, 1]);
@@ -151,22 +158,22 @@ mod tests {
 
     #[test]
     fn tells_right_suspicions_from_wrong_ones() {
-        let mut quality = Quality::default();
-        let mut see = |ms: u64, fact: Fact<'_, Detector<Accurate>>| {
-            let at = SimTime::ZERO.after(Span::from_millis(ms));
-            assert_eq!(quality.see(Moment { at, event: ms }, &fact), Ok(()));
+        let mut quality = DetectorMetrics::default();
+        let mut see = |ms: u64, fact: Observation<'_, Detector<Accurate>>| {
+            let at = SimTime::ZERO.after(SimDuration::from_millis(ms));
+            assert_eq!(quality.observe(Moment { at, event: ms }, &fact), Ok(()));
         };
         let [n0, n1, n2] = [0, 1, 2].map(NodeId);
-        see(10, Fact::Indicated(n0, &Opinion::Suspect(n2)));
-        see(14, Fact::Indicated(n0, &Opinion::Restore(n2)));
-        see(20, Fact::Indicated(n1, &Opinion::Suspect(n2)));
-        see(30, Fact::Crashed(n2));
-        see(37, Fact::Indicated(n0, &Opinion::Suspect(n2)));
+        see(10, Observation::Indicated(n0, &DetectorEvent::Suspect(n2)));
+        see(14, Observation::Indicated(n0, &DetectorEvent::Restore(n2)));
+        see(20, Observation::Indicated(n1, &DetectorEvent::Suspect(n2)));
+        see(30, Observation::Crashed(n2));
+        see(37, Observation::Indicated(n0, &DetectorEvent::Suspect(n2)));
         assert_eq!(
             quality.mistakes,
             BTreeMap::from([((n0, n2), 1), ((n1, n2), 1)])
         );
-        let ms = |times: &Distribution| {
+        let ms = |times: &Histogram| {
             let ends = [times.min(), times.max()];
             ends.map(|time| time.map(|time| time.as_nanos() / 1_000_000))
         };

@@ -1,15 +1,18 @@
-//! Strong accuracy: nobody is suspected before it has crashed (PFD2). Who suspects somebody that is no member is not wrong.
-//!
-//! A process that has recovered *has* crashed, so suspecting it is no violation.
+//! The strong accuracy property of failure detectors.
 
 use alloc::format;
 
 use sim_core::kernel::port::Guarantee;
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 
-use crate::detector::port::{Detector, Opinion};
+use crate::detector::port::{Detector, DetectorEvent};
 
-/// The checker.
+/// Checker for strong accuracy (PFD2): no process is suspected before it crashes.
+///
+/// It is not a violation to suspect a process that has crashed and recovered, is Byzantine, or is not a member.
+/// Suspicions raised by Byzantine and excluded processes are ignored.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct StrongAccuracy {
     failures: FailurePattern,
@@ -17,14 +20,18 @@ pub struct StrongAccuracy {
 }
 
 impl<G: Guarantee> Property<Detector<G>> for StrongAccuracy {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Detector<G>>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
-        if let Fact::Indicated(observer, Opinion::Suspect(suspect)) = *fact
-            && !self.failures.has_failed(observer)
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Detector<G>>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
+        if let Observation::Indicated(observer, DetectorEvent::Suspect(suspect)) = *fact
+            && !self.failures.is_untrusted(observer)
             && !self.failures.is_away(*suspect)
         {
-            // One that came back *has* crashed.
-            if self.failures.is_well(*suspect) && !self.failures.has_crashed(*suspect) {
+            // A process that has recovered still counts as having crashed.
+            if self.failures.is_up_and_honest(*suspect) && !self.failures.has_crashed(*suspect) {
                 let (who, whom) = (observer.0, suspect.0);
                 let what = format!("node {who} suspected node {whom}, which had not crashed");
                 return Err(Violation::new(moment, &[observer], what));
@@ -34,9 +41,9 @@ impl<G: Guarantee> Property<Detector<G>> for StrongAccuracy {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::Held(match self.suspicions {
-            0 => "nobody was suspected".into(),
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::Held(match self.suspicions {
+            0 => "no node was suspected".into(),
             1 => "1 suspicion, of a process that had crashed".into(),
             suspicions => format!("{suspicions} suspicions, of processes that had crashed"),
         })

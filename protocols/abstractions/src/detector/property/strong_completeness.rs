@@ -1,30 +1,32 @@
-//! Strong completeness: who crashes is suspected by every correct process in the end, for good (PFD1, EPFD1).
-//!
-//! Each crash obliges every correct process. What counts is the suspicion that is in force when the run ends, and that
-//! it began in time; one from before the crash counts as well. Who leaves has not crashed, and who joins afterwards owes nothing.
-//!
-//! A restart erases the suspicions of a process, so its deadline restarts when it recovers.
+//! The strong completeness property of failure detectors.
 
 use alloc::format;
 use alloc::vec::Vec;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Guarantee;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
-use sim_core::kernel::summary::nodes;
+use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
+use sim_core::kernel::summary::node_list;
 use sim_core::kernel::time::SimTime;
 
 use super::suspicions::Suspicions;
 use crate::detector::port::Detector;
 
-/// The checker.
+/// Checker for strong completeness (PFD1, EPFD1): eventually, every process that crashes is permanently suspected by
+/// every correct process.
+///
+/// For each process that is still down at the end of the run, every correct process must hold a suspicion that began by
+/// the deadline and was never revoked. The suspicion may predate the crash. A restart erases the suspicions of an
+/// observer, so its time limit restarts when it recovers.
+///
+/// Leaving the group is not a crash. A process that joins after a crash need not detect it.
 #[derive(Clone, Debug, Hash)]
 pub struct StrongCompleteness {
     suspicions: Suspicions,
 }
 
 impl StrongCompleteness {
-    /// For a group of `nodes`.
+    /// Creates a checker for `nodes` processes.
     #[must_use]
     pub const fn new(nodes: u32) -> Self {
         StrongCompleteness {
@@ -34,12 +36,12 @@ impl StrongCompleteness {
 
     /// Returns the time from which an observer's deadline counts. A restart erases its suspicions.
     fn start(&self, observer: NodeId, crash: Moment) -> SimTime {
-        let recovered = self.suspicions.failures.recovered(observer);
+        let recovered = self.suspicions.failures.last_recovery(observer);
         recovered.map_or(crash.at, |recovered| recovered.at.max(crash.at))
     }
 
-    /// Those correct processes that did not suspect `crashed` in time.
-    fn tardy(&self, end: &End, crashed: NodeId, since: Moment) -> Vec<NodeId> {
+    /// Returns the correct processes that do not suspect `crashed`, or that began to suspect it after their deadline.
+    fn tardy(&self, end: &RunEnd, crashed: NodeId, since: Moment) -> Vec<NodeId> {
         let tardy = |observer: &NodeId| {
             let suspected = self.suspicions.since(*observer, crashed);
             let deadline = end.deadline(self.start(*observer, since));
@@ -51,12 +53,16 @@ impl StrongCompleteness {
 }
 
 impl<G: Guarantee> Property<Detector<G>> for StrongCompleteness {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Detector<G>>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Detector<G>>,
+    ) -> Result<(), Violation> {
         self.suspicions.see(moment, fact);
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let mut pending = None;
         let mut crashed = Vec::new();
         for (node, since) in self.suspicions.failures.down() {
@@ -65,29 +71,29 @@ impl<G: Guarantee> Property<Detector<G>> for StrongCompleteness {
             if tardy.is_empty() {
                 continue;
             }
-            let (who, gone) = (nodes(&tardy), nodes(&[node]));
+            let (who, gone) = (node_list(&tardy), node_list(&[node]));
             if tardy
                 .iter()
                 .any(|observer| end.is_final(self.start(*observer, since)))
             {
                 let in_time = match self.suspicions.since(tardy[0], node) {
                     Some(_) => "in time",
-                    None => "in the end",
+                    None => "permanently",
                 };
                 let what = format!("{gone} crashed, and {who} did not suspect it {in_time}");
-                return Finding::Violated(Violation::new(since, &tardy, what));
+                return CheckResult::Violated(Violation::new(since, &tardy, what));
             }
             pending = Some(format!(
-                "{who} did not suspect {gone} yet when the run ended"
+                "{who} had not yet suspected {gone} when the run ended"
             ));
         }
         let correct = self.suspicions.correct().count();
         match pending {
-            Some(pending) => Finding::Pending(pending),
-            None if crashed.is_empty() || correct == 0 => Finding::NotExercised,
-            None => Finding::Held(format!(
+            Some(pending) => CheckResult::Pending(pending),
+            None if crashed.is_empty() || correct == 0 => CheckResult::NotExercised,
+            None => CheckResult::Held(format!(
                 "{correct} of {correct} correct nodes suspect {}",
-                nodes(&crashed)
+                node_list(&crashed)
             )),
         }
     }

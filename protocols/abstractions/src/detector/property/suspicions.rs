@@ -1,18 +1,18 @@
-//! Who suspects whom, and who is correct.
+//! Shared state of the failure detector checkers: current suspicions, node faults and disruptions.
 
 use alloc::collections::BTreeMap;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Guarantee;
-use sim_core::kernel::property::{Disruptions, Fact, FailurePattern, Moment};
+use sim_core::kernel::property::{Disruptions, FailurePattern, Moment, Observation};
 
-use crate::detector::port::{Detector, Opinion};
+use crate::detector::port::{Detector, DetectorEvent};
 
-/// The suspicions in force: an entry each, so that a detector that is seldom wrong costs next to nothing.
+/// The current suspicions. The representation is sparse, so an accurate detector needs little memory.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Suspicions {
     nodes: u32,
-    /// Suspected process, who suspects it, and since when.
+    /// The start of each suspicion, keyed by suspect and then by observer.
     by_suspect: BTreeMap<NodeId, BTreeMap<NodeId, Moment>>,
     pub(super) failures: FailurePattern,
     pub(super) disruptions: Disruptions,
@@ -28,19 +28,23 @@ impl Suspicions {
         }
     }
 
-    /// Takes one fact.
-    pub(super) fn see<G: Guarantee>(&mut self, moment: Moment, fact: &Fact<'_, Detector<G>>) {
-        self.failures.see(moment, fact);
+    /// Processes one observation.
+    pub(super) fn see<G: Guarantee>(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Detector<G>>,
+    ) {
+        self.failures.observe(moment, fact);
         match *fact {
-            Fact::Indicated(observer, Opinion::Suspect(suspect)) => {
+            Observation::Indicated(observer, DetectorEvent::Suspect(suspect)) => {
                 let observers = self.by_suspect.entry(*suspect).or_default();
                 observers.entry(observer).or_insert(moment);
             }
-            Fact::Indicated(observer, Opinion::Restore(suspect)) => {
-                self.lift(observer, *suspect);
+            Observation::Indicated(observer, DetectorEvent::Restore(suspect)) => {
+                self.revoke(observer, *suspect);
             }
-            Fact::Disrupted(until) => self.disruptions.add(moment.at, until),
-            Fact::Crashed(node) => {
+            Observation::Disrupted(until) => self.disruptions.add(moment.at, until),
+            Observation::Crashed(node) => {
                 for observers in self.by_suspect.values_mut() {
                     observers.remove(&node);
                 }
@@ -49,7 +53,7 @@ impl Suspicions {
         }
     }
 
-    fn lift(&mut self, observer: NodeId, suspect: NodeId) {
+    fn revoke(&mut self, observer: NodeId, suspect: NodeId) {
         if let Some(observers) = self.by_suspect.get_mut(&suspect) {
             observers.remove(&observer);
             if observers.is_empty() {
@@ -62,12 +66,12 @@ impl Suspicions {
         self.failures.correct(self.nodes)
     }
 
-    /// Since when `observer` has suspected `suspect`, if it does.
+    /// Returns the moment since which `observer` has suspected `suspect`, or `None` if it does not suspect it.
     pub(super) fn since(&self, observer: NodeId, suspect: NodeId) -> Option<Moment> {
         self.by_suspect.get(&suspect)?.get(&observer).copied()
     }
 
-    /// The suspicions of correct processes by correct processes: suspect, observer, and since when.
+    /// Returns the current suspicions of correct processes by correct processes, as `(suspect, observer, since)`.
     pub(super) fn wrong(&self) -> impl Iterator<Item = (NodeId, NodeId, Moment)> + '_ {
         self.by_suspect
             .iter()
@@ -76,7 +80,7 @@ impl Suspicions {
                 observers.iter().map(pair)
             })
             .filter(|(suspect, observer, _)| {
-                self.failures.is_well(*suspect)
+                self.failures.is_up_and_honest(*suspect)
                     && !self.failures.has_omitted(*suspect)
                     && self.failures.is_correct(*observer)
             })

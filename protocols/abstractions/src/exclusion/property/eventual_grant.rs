@@ -1,7 +1,4 @@
-//! Eventual grant: every correct process that asks for its turn has it some day (ME2).
-//!
-//! A process whose turn it is not, and that has not asked already, is owed it when it asks, unless it gives up, crashes or fails.
-//! The time begins anew with every repair.
+//! The liveness property of mutual exclusion and leases.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -9,15 +6,19 @@ use core::marker::PhantomData;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{
-    End, Fact, FailurePattern, Fate, Finding, Moment, Obligations, Property, Violation,
+    CheckResult, FailurePattern, Moment, ObligationStatus, Obligations, Observation, Property,
+    RunEnd, Violation,
 };
 
-use super::exclusive::{Exclusive, Turn, Wish};
+use super::exclusive::{AccessEvent, AccessRequest, Exclusive};
 
-/// The checker.
+/// Checker for eventual grant (ME2): every correct process that requests exclusive access is eventually granted access.
+///
+/// A request is ignored if the process already has access or is already waiting. A pending request is dropped if the
+/// process cancels it, crashes or becomes faulty. The time limit restarts at the end of each temporary fault.
 #[derive(Clone, Debug, Hash)]
 pub struct EventualGrant<P> {
-    /// Who has asked and waits.
+    /// The pending request of each waiting process.
     waiting: Obligations<NodeId>,
     holders: BTreeSet<NodeId>,
     failures: FailurePattern,
@@ -26,7 +27,7 @@ pub struct EventualGrant<P> {
 }
 
 impl<P> EventualGrant<P> {
-    /// Nobody has asked.
+    /// Creates a checker for any number of processes.
     #[must_use]
     pub const fn new() -> Self {
         EventualGrant {
@@ -46,48 +47,54 @@ impl<P> Default for EventualGrant<P> {
 }
 
 impl<P: Exclusive> Property<P> for EventualGrant<P> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, P>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, P>) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match *fact {
-            Fact::Requested(node, _) | Fact::Indicated(node, _)
-                if self.failures.has_failed(node) => {}
-            Fact::Requested(node, asked) => match P::wish(asked) {
-                Some(Wish::Ask) if !self.holders.contains(&node) => {
-                    self.waiting.owe(node, moment, node, ());
+            Observation::Requested(node, _) | Observation::Indicated(node, _)
+                if self.failures.is_untrusted(node) => {}
+            Observation::Requested(node, asked) => match P::wish(asked) {
+                Some(AccessRequest::Ask) if !self.holders.contains(&node) => {
+                    self.waiting.add(node, moment, node, ());
                 }
-                Some(Wish::GiveUp) => self.waiting.forgive(node),
-                Some(Wish::Ask) | None => (),
+                Some(AccessRequest::GiveUp) => self.waiting.cancel_for_node(node),
+                Some(AccessRequest::Ask) | None => (),
             },
-            Fact::Indicated(node, said) => match P::turn(said) {
-                Turn::Begins => {
+            Observation::Indicated(node, said) => match P::turn(said) {
+                AccessEvent::Begins => {
                     self.holders.insert(node);
                     self.turns += 1;
                     self.waiting.discharge(&node, moment);
                 }
-                Turn::Ends => {
+                AccessEvent::Ends => {
                     self.holders.remove(&node);
                 }
             },
-            Fact::Crashed(node) | Fact::Failed(node) | Fact::Excused(node) => {
-                self.waiting.forgive(node);
+            Observation::Crashed(node)
+            | Observation::Byzantine(node)
+            | Observation::Excluded(node) => {
+                self.waiting.cancel_for_node(node);
                 self.holders.remove(&node);
             }
-            Fact::Omitted(node) => self.waiting.exempt(node),
-            Fact::Disrupted(until) => self.waiting.suspend(moment, until),
-            Fact::Recovered(_) | Fact::Healed | Fact::Away(_) => (),
+            Observation::Omitted(node) => self.waiting.exempt(node),
+            Observation::Disrupted(until) => self.waiting.suspend(moment, until),
+            Observation::Recovered(_) | Observation::Healed | Observation::Away(_) => (),
         }
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let words = P::WORDS;
         let (wish, got) = (words.wish, words.got);
-        let held = Finding::held(self.turns, words.turn);
-        self.waiting.settle(end, "", held, |node, _, fate| {
+        let held = CheckResult::held(self.turns, words.turn);
+        self.waiting.finish(end, "", held, |node, _, fate| {
             let node = node.0;
             match fate {
-                Fate::Pending => format!("node {node} waited {wish} when the run ended"),
-                Fate::Late(at) => format!("node {node} asked {wish} and {got} only at {at}ms"),
+                ObligationStatus::Pending => {
+                    format!("node {node} waited {wish} when the run ended")
+                }
+                ObligationStatus::Late(at) => {
+                    format!("node {node} asked {wish} and {got} only at {at}ms")
+                }
                 _ => format!("node {node} asked {wish} and never {got}"),
             }
         })

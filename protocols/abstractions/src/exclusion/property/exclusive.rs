@@ -1,57 +1,57 @@
-//! What ports have in common through which at most one process at a time has its turn: a lease, a critical section.
+//! A common interface for ports that grant exclusive access, so that critical sections and leases can share checkers.
 
 use sim_core::kernel::port::Port;
 
-use crate::exclusion::port::{Demand, Exclusion, Notice};
+use crate::exclusion::port::{Exclusion, ExclusionIndication, ExclusionRequest};
 use crate::lease;
 
-/// A port through which at most one process at a time has its turn.
+/// A port that grants access to at most one process at a time.
 pub trait Exclusive: Port {
-    /// How to speak of it.
-    const WORDS: Words;
+    /// The phrases that checkers use in reports about this port.
+    const WORDS: Wording;
 
-    /// What a process wishes that asks for this; `None` if that changes nothing.
-    fn wish(request: &Self::Request) -> Option<Wish>;
+    /// Classifies a request. Returns `None` if the request neither starts nor cancels a wait for access.
+    fn wish(request: &Self::Request) -> Option<AccessRequest>;
 
-    /// What becomes of its turn when a process says this.
-    fn turn(indication: &Self::Indication) -> Turn;
+    /// Classifies an indication as the start or the end of exclusive access.
+    fn turn(indication: &Self::Indication) -> AccessEvent;
 }
 
-/// What a process wishes.
+/// The effect of a request on a process's wait for access.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Wish {
-    /// To have its turn.
+pub enum AccessRequest {
+    /// The process requests access.
     Ask,
-    /// To wait no longer.
+    /// The process cancels its pending request.
     GiveUp,
 }
 
-/// What becomes of the turn of a process.
+/// A change in a process's exclusive access.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Turn {
-    /// It begins.
+pub enum AccessEvent {
+    /// The process was granted access.
     Begins,
-    /// It is over.
+    /// The process released or lost access.
     Ends,
 }
 
-/// How to speak of a turn.
+/// The port-specific phrases in checker reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Words {
-    /// One turn: `lease`.
+pub struct Wording {
+    /// The noun for one grant of access: `lease`.
     pub turn: &'static str,
-    /// What one asks or waits for: `for the lease`.
+    /// The phrase that follows "asked" or "waited": `for the lease`.
     pub wish: &'static str,
-    /// What a process did whose turn began: `acquired the lease`.
+    /// The phrase for gaining access: `acquired the lease`.
     pub began: &'static str,
-    /// The same, after it was said what it asked for: `acquired it`.
+    /// The phrase for gaining access, if the sentence has already named the resource: `acquired it`.
     pub got: &'static str,
-    /// What a process did whose turn it was: `held it`.
+    /// The phrase for having access: `held it`.
     pub had: &'static str,
 }
 
 impl Exclusive for Exclusion {
-    const WORDS: Words = Words {
+    const WORDS: Wording = Wording {
         turn: "entry",
         wish: "to enter",
         began: "entered",
@@ -59,24 +59,24 @@ impl Exclusive for Exclusion {
         had: "was inside",
     };
 
-    fn wish(request: &Demand) -> Option<Wish> {
+    fn wish(request: &ExclusionRequest) -> Option<AccessRequest> {
         match request {
-            Demand::Enter => Some(Wish::Ask),
-            // Who waits cannot give up.
-            Demand::Exit => None,
+            ExclusionRequest::Enter => Some(AccessRequest::Ask),
+            // A waiting process cannot cancel its request.
+            ExclusionRequest::Exit => None,
         }
     }
 
-    fn turn(indication: &Notice) -> Turn {
+    fn turn(indication: &ExclusionIndication) -> AccessEvent {
         match indication {
-            Notice::Entered => Turn::Begins,
-            Notice::Exited => Turn::Ends,
+            ExclusionIndication::Entered => AccessEvent::Begins,
+            ExclusionIndication::Exited => AccessEvent::Ends,
         }
     }
 }
 
 impl Exclusive for lease::Lease {
-    const WORDS: Words = Words {
+    const WORDS: Wording = Wording {
         turn: "lease",
         wish: "for the lease",
         began: "acquired the lease",
@@ -84,17 +84,17 @@ impl Exclusive for lease::Lease {
         had: "held it",
     };
 
-    fn wish(request: &lease::Demand) -> Option<Wish> {
+    fn wish(request: &lease::Request) -> Option<AccessRequest> {
         Some(match request {
-            lease::Demand::Acquire => Wish::Ask,
-            lease::Demand::Release => Wish::GiveUp,
+            lease::Request::Acquire => AccessRequest::Ask,
+            lease::Request::Release => AccessRequest::GiveUp,
         })
     }
 
-    fn turn(indication: &lease::Notice) -> Turn {
+    fn turn(indication: &lease::Indication) -> AccessEvent {
         match indication {
-            lease::Notice::Acquired => Turn::Begins,
-            lease::Notice::Expired | lease::Notice::Released => Turn::Ends,
+            lease::Indication::Acquired => AccessEvent::Begins,
+            lease::Indication::Expired | lease::Indication::Released => AccessEvent::Ends,
         }
     }
 }

@@ -1,50 +1,57 @@
-//! What can be measured at mutual exclusion: how long processes wait, and how long nobody is inside although somebody wants to be.
+//! Mutual exclusion metrics.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
 
-use sim_core::kernel::distribution::Distribution;
+use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{
-    End, Fact, Finding, Measure, Metric, Moment, Property, Quantity, Violation,
+    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
+    Violation,
 };
 use sim_core::kernel::time::SimTime;
 
-use crate::exclusion::port::{Demand, Exclusion, Notice};
+use crate::exclusion::port::{Exclusion, ExclusionIndication, ExclusionRequest};
 
-/// The observer.
+/// An observer that counts entries into the critical section and measures the waiting time and the synchronization
+/// delay.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Measures {
-    /// Who waits, since when.
+    /// The request time of each waiting process.
     waiting: BTreeMap<NodeId, SimTime>,
     inside: Option<NodeId>,
-    /// When somebody left, if others waited then.
+    /// The time of the last exit, if other processes were waiting at that time.
     left: Option<SimTime>,
     entries: u64,
-    waits: Distribution,
-    delays: Distribution,
+    waits: Histogram,
+    delays: Histogram,
 }
 
 impl Measures {
-    /// What it finds. The messages are counted by whoever runs the processes.
+    /// The metrics of mutual exclusion. This observer does not see messages, so the runtime counts them for
+    /// `messages_per_entry`.
     pub const METRICS: &'static [Metric] = &[
-        Metric::number("entries", "how often a node entered the critical section"),
-        Metric::number("messages_per_entry", "messages to other nodes, an entry"),
-        Metric::times("waiting_time", "time from asking to enter until entering"),
-        Metric::times(
+        Metric::number("entries", "number of entries into the critical section"),
+        Metric::number("messages_per_entry", "messages to other nodes per entry"),
+        Metric::durations("waiting_time", "time from a request until the entry"),
+        Metric::durations(
             "synchronization_delay",
-            "time from an exit until the next entry, if a node waited already",
+            "time from an exit until the next entry, if a node was waiting",
         ),
     ];
 }
 
 impl Property<Exclusion> for Measures {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Exclusion>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Exclusion>,
+    ) -> Result<(), Violation> {
         match *fact {
-            Fact::Requested(node, Demand::Enter) if self.inside != Some(node) => {
+            Observation::Requested(node, ExclusionRequest::Enter) if self.inside != Some(node) => {
                 self.waiting.entry(node).or_insert(moment.at);
             }
-            Fact::Indicated(node, Notice::Entered) => {
+            Observation::Indicated(node, ExclusionIndication::Entered) => {
                 self.entries += 1;
                 self.inside = Some(node);
                 if let Some(since) = self.waiting.remove(&node) {
@@ -54,11 +61,11 @@ impl Property<Exclusion> for Measures {
                     self.delays.add(left, moment);
                 }
             }
-            Fact::Indicated(_, Notice::Exited) => {
+            Observation::Indicated(_, ExclusionIndication::Exited) => {
                 self.inside = None;
                 self.left = (!self.waiting.is_empty()).then_some(moment.at);
             }
-            Fact::Crashed(node) => {
+            Observation::Crashed(node) => {
                 self.waiting.remove(&node);
                 self.inside.take_if(|inside| *inside == node);
                 if self.waiting.is_empty() {
@@ -70,15 +77,15 @@ impl Property<Exclusion> for Measures {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        let times = |name, times: &Distribution| Measure {
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        let times = |name, times: &Histogram| Measurement {
             name,
-            quantity: Quantity::Times(times.clone()),
+            value: MeasuredValue::Durations(times.clone()),
         };
-        Finding::Measured(vec![
-            Measure {
+        CheckResult::Measured(vec![
+            Measurement {
                 name: "entries",
-                quantity: Quantity::Count(self.entries),
+                value: MeasuredValue::Count(self.entries),
             },
             times("waiting_time", &self.waits),
             times("synchronization_delay", &self.delays),

@@ -1,4 +1,4 @@
-//! What mutual exclusion promises, and who checks it.
+//! Properties of mutual exclusion and their checkers.
 
 mod eventual_grant;
 mod exclusive;
@@ -8,38 +8,39 @@ mod request_order;
 
 use alloc::boxed::Box;
 
-use sim_core::kernel::property::{About, Kind, Property};
+use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
 
 use super::port::Exclusion;
 pub use eventual_grant::EventualGrant;
-pub use exclusive::{Exclusive, Turn, Wish, Words};
+pub use exclusive::{AccessEvent, AccessRequest, Exclusive, Wording};
 pub use measures::Measures;
 pub use mutual_exclusion::MutualExclusion;
 pub use request_order::RequestOrder;
 
-/// The properties that can be asked of mutual exclusion.
-pub const ASKABLE: &[About] = &[
-    About {
+/// The properties of mutual exclusion that a scenario can assert.
+pub const ASKABLE: &[PropertyInfo] = &[
+    PropertyInfo {
         name: "mutual_exclusion",
         number: "ME1",
-        kind: Kind::Safety,
-        meaning: "At no time two processes are inside.",
+        kind: PropertyKind::Safety,
+        description: "At most one process is in the critical section at any time.",
     },
-    About {
+    PropertyInfo {
         name: "eventual_grant",
         number: "ME2",
-        kind: Kind::Liveness,
-        meaning: "Every correct process that asks to enter eventually enters.",
+        kind: PropertyKind::Liveness,
+        description: "Every correct process that requests the critical section eventually enters it.",
     },
-    About {
+    PropertyInfo {
         name: "request_order",
         number: "ME3",
-        kind: Kind::Safety,
-        meaning: "Who asks first enters first. That can be asked where each request reaches the others before the next one is made.",
+        kind: PropertyKind::Safety,
+        description: "Processes enter in the order of their requests. This holds only if each request reaches the other \
+            processes before the next one is made.",
     },
 ];
 
-/// The checker of the property `name`, if there is one.
+/// Returns the checker of the property `name`, or `None` if the name is unknown.
 #[must_use]
 pub fn checker(name: &str) -> Option<Box<dyn Property<Exclusion>>> {
     Some(match name {

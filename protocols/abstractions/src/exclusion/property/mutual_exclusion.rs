@@ -1,21 +1,23 @@
-//! Mutual exclusion: at no time it is the turn of two processes (ME1).
-//!
-//! A turn lasts until its process says that it is over, or crashes. A process that is paused has not said so: it goes on. What a
-//! process that failed says counts for nothing.
+//! The safety property of mutual exclusion and leases.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
 use core::marker::PhantomData;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 
-use super::exclusive::{Exclusive, Turn};
+use super::exclusive::{AccessEvent, Exclusive};
 
-/// The checker.
+/// Checker for mutual exclusion (ME1): at most one process has exclusive access at any time.
+///
+/// A process has access from the grant until it reports the end of its access or crashes. A paused process reports
+/// nothing, so it keeps its access. Byzantine and excluded processes are ignored.
 #[derive(Clone, Debug, Hash)]
 pub struct MutualExclusion<P> {
-    /// Whose turn it is, since when.
+    /// The processes that have access, each with the moment of its grant.
     holders: BTreeMap<NodeId, Moment>,
     failures: FailurePattern,
     turns: u64,
@@ -23,7 +25,7 @@ pub struct MutualExclusion<P> {
 }
 
 impl<P> MutualExclusion<P> {
-    /// Nobody has had its turn.
+    /// Creates a checker for any number of processes.
     #[must_use]
     pub const fn new() -> Self {
         MutualExclusion {
@@ -42,11 +44,11 @@ impl<P> Default for MutualExclusion<P> {
 }
 
 impl<P: Exclusive> Property<P> for MutualExclusion<P> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, P>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, P>) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match *fact {
-            Fact::Indicated(node, _) if self.failures.has_failed(node) => (),
-            Fact::Indicated(node, said) if P::turn(said) == Turn::Begins => {
+            Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
+            Observation::Indicated(node, said) if P::turn(said) == AccessEvent::Begins => {
                 self.turns += 1;
                 let mut others = self.holders.iter().filter(|(holder, _)| **holder != node);
                 if let Some((holder, since)) = others.next() {
@@ -54,29 +56,29 @@ impl<P: Exclusive> Property<P> for MutualExclusion<P> {
                     let (began, had) = (words.began, words.had);
                     let what = format!("node {new} {began} while node {old} {had}");
                     return Err(Violation {
-                        before: Some(*since),
+                        conflicts_with: Some(*since),
                         ..Violation::new(moment, &[*holder, node], what)
                     });
                 }
                 self.holders.entry(node).or_insert(moment);
             }
-            Fact::Indicated(node, _)
-            | Fact::Crashed(node)
-            | Fact::Failed(node)
-            | Fact::Excused(node) => {
+            Observation::Indicated(node, _)
+            | Observation::Crashed(node)
+            | Observation::Byzantine(node)
+            | Observation::Excluded(node) => {
                 self.holders.remove(&node);
             }
-            Fact::Requested(..)
-            | Fact::Away(_)
-            | Fact::Recovered(_)
-            | Fact::Omitted(_)
-            | Fact::Disrupted(_)
-            | Fact::Healed => (),
+            Observation::Requested(..)
+            | Observation::Away(_)
+            | Observation::Recovered(_)
+            | Observation::Omitted(_)
+            | Observation::Disrupted(_)
+            | Observation::Healed => (),
         }
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.turns, P::WORDS.turn)
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.turns, P::WORDS.turn)
     }
 }

@@ -1,22 +1,25 @@
-//! Request order: who asks first enters first (ME3).
-//!
-//! The literature asks it of requests of which one happened before the other (Lamport 1978; Coulouris et al. 2011, 15.2). No port
-//! shows what a process has heard of, so this checker goes by time. An algorithm that keeps ME3 keeps this too if requests are
-//! further apart than a message takes; of closer ones either may be the first.
+//! The ordering property of mutual exclusion.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 use sim_core::kernel::time::SimTime;
 
-use crate::exclusion::port::{Demand, Exclusion, Notice};
+use crate::exclusion::port::{Exclusion, ExclusionIndication, ExclusionRequest};
 
-/// The checker.
+/// Checker for request order (ME3): no process enters the critical section while another process that requested it at
+/// an earlier time is still waiting.
+///
+/// The literature orders requests by happens-before (Lamport 1978; Coulouris et al. 2011, §15.2). The port does not
+/// expose messages, so this checker orders them by virtual time. An algorithm that satisfies ME3 passes this check if
+/// requests are more than one message delay apart. It may grant closer requests in either order.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct RequestOrder {
-    /// Who waits, since when.
+    /// The request time of each waiting process.
     waiting: BTreeMap<NodeId, SimTime>,
     inside: BTreeSet<NodeId>,
     failures: FailurePattern,
@@ -24,15 +27,21 @@ pub struct RequestOrder {
 }
 
 impl Property<Exclusion> for RequestOrder {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Exclusion>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Exclusion>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match *fact {
-            Fact::Requested(node, _) | Fact::Indicated(node, _)
-                if self.failures.has_failed(node) => {}
-            Fact::Requested(node, Demand::Enter) if !self.inside.contains(&node) => {
+            Observation::Requested(node, _) | Observation::Indicated(node, _)
+                if self.failures.is_untrusted(node) => {}
+            Observation::Requested(node, ExclusionRequest::Enter)
+                if !self.inside.contains(&node) =>
+            {
                 self.waiting.entry(node).or_insert(moment.at);
             }
-            Fact::Indicated(node, Notice::Entered) => {
+            Observation::Indicated(node, ExclusionIndication::Entered) => {
                 self.entries += 1;
                 self.inside.insert(node);
                 let asked = self.waiting.remove(&node);
@@ -47,10 +56,12 @@ impl Property<Exclusion> for RequestOrder {
                     return Err(Violation::new(moment, &[*first, NodeId(node)], what));
                 }
             }
-            Fact::Indicated(node, Notice::Exited) => {
+            Observation::Indicated(node, ExclusionIndication::Exited) => {
                 self.inside.remove(&node);
             }
-            Fact::Crashed(node) | Fact::Failed(node) | Fact::Excused(node) => {
+            Observation::Crashed(node)
+            | Observation::Byzantine(node)
+            | Observation::Excluded(node) => {
                 self.waiting.remove(&node);
                 self.inside.remove(&node);
             }
@@ -59,21 +70,21 @@ impl Property<Exclusion> for RequestOrder {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.entries, "entry")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.entries, "entry")
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::broken::is_violated;
     use crate::exclusion::property::checker;
+    use crate::test_support::is_violated;
 
     #[test]
     fn a_request_from_inside_is_ignored_even_if_two_processes_are_inside() {
-        let ask = |node| Fact::Requested(NodeId(node), &Demand::Enter);
-        let enter = |node| Fact::Indicated(NodeId(node), &Notice::Entered);
+        let ask = |node| Observation::Requested(NodeId(node), &ExclusionRequest::Enter);
+        let enter = |node| Observation::Indicated(NodeId(node), &ExclusionIndication::Entered);
         let facts = [
             (0, enter(0)),
             (1, enter(1)),

@@ -1,29 +1,29 @@
-//! What a lease promises, and who checks it.
+//! Properties of leases and their checkers.
 
 use alloc::boxed::Box;
 
-use sim_core::kernel::property::{About, Kind, Property};
+use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
 
 use super::port::Lease;
 use crate::exclusion::property::{EventualGrant, MutualExclusion};
 
-/// The properties that can be asked of a lease.
-pub const ASKABLE: &[About] = &[
-    About {
+/// The properties of a lease that a scenario can assert.
+pub const ASKABLE: &[PropertyInfo] = &[
+    PropertyInfo {
         name: "mutual_exclusion",
         number: "ME1",
-        kind: Kind::Safety,
-        meaning: "At no time two processes hold the lease.",
+        kind: PropertyKind::Safety,
+        description: "At most one process holds the lease at any time.",
     },
-    About {
+    PropertyInfo {
         name: "eventual_grant",
         number: "ME2",
-        kind: Kind::Liveness,
-        meaning: "Every correct process that asks for the lease eventually acquires it.",
+        kind: PropertyKind::Liveness,
+        description: "Every correct process that requests the lease eventually acquires it.",
     },
 ];
 
-/// The checker of the property `name`, if there is one.
+/// Returns the checker of the property `name`, or `None` if the name is unknown.
 #[must_use]
 pub fn checker(name: &str) -> Option<Box<dyn Property<Lease>>> {
     Some(match name {

@@ -1,39 +1,49 @@
-//! Fair loss: what is sent again and again arrives in the end (FLL1).
-//!
-//! The book says *infinitely often*, which no finite run shows. Checked is this: of a message that a correct process has
-//! sent to a correct process [`OFTEN`] times since the last repair (a heal, a recovery), a copy has arrived since then.
-//! A network that loses every second copy breaks this once in 2^100 times; one that loses nine of ten in 40,000.
+//! The fair-loss property of links.
 
 use alloc::format;
 
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::{End, Fact, Fate, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, Moment, ObligationStatus, Observation, Property, RunEnd, Violation,
+};
 
 use super::Port;
-use super::book::{Book, Page, Step};
+use super::ledger::{MessageEntry, MessageLedger, Step};
 
-/// So often stands for infinitely often.
-pub const OFTEN: u32 = 100;
+/// The number of sends that approximates "infinitely often" in a finite run.
+pub const MIN_SENDS: u32 = 100;
 
-/// The checker. It notes when a message had been sent often enough since the last repair, and when the first copy came.
+/// Checker for fair loss (FLL1): if a correct process sends a message infinitely often to a correct process, the
+/// receiver delivers it infinitely often.
+///
+/// The checker uses a finite approximation. If a message has been sent [`MIN_SENDS`] times since the last repair (a
+/// recovery or the end of a temporary fault), at least one copy must be delivered after that repair. The time limit
+/// starts at the send that reaches this count.
+///
+/// Random loss can cause a false positive. Its probability is 2^-100 at a loss rate of 50%, and about 1 in 40,000 at
+/// 90%.
 #[derive(Clone, Debug, Hash)]
-pub(super) struct FairDelivery<M>(pub(super) Book<M>);
+pub(super) struct FairDelivery<M>(pub(super) MessageLedger<M>);
 
 impl<M: Payload> Property<Port<M>> for FairDelivery<M> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Port<M>>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Port<M>>,
+    ) -> Result<(), Violation> {
         for (trip, step) in self.0.steps(moment, fact) {
             let repairs = self.0.repairs;
             let page = self.0.pages.entry(trip).or_default();
             if page.repairs != repairs {
-                *page = Page {
+                *page = MessageEntry {
                     repairs,
-                    ..Page::default()
+                    ..MessageEntry::default()
                 };
             }
             match step {
                 Step::Sent => {
                     page.sent = page.sent.saturating_add(1);
-                    if page.sent == OFTEN {
+                    if page.sent == MIN_SENDS {
                         page.sent_at = Some(moment);
                     }
                 }
@@ -45,7 +55,7 @@ impl<M: Payload> Property<Port<M>> for FairDelivery<M> {
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let book = &self.0;
         book.settle(
             ["got through", "had not got through when the run ended"],
@@ -53,11 +63,16 @@ impl<M: Payload> Property<Port<M>> for FairDelivery<M> {
                 let is_recent = page.repairs == book.repairs;
                 let is_owed = |sent: &_| is_recent && book.is_bound_since(trip, *sent);
                 let since = page.sent_at.filter(is_owed)?;
-                Some((since, end.fate(since.at, page.arrived_at.map(|at| at.at))))
+                Some((
+                    since,
+                    end.obligation_status(since.at, page.arrived_at.map(|at| at.at)),
+                ))
             },
             |page, fate| match fate {
-                Fate::Late(at) => format!(" {OFTEN} times, and only at {at}ms it got one"),
-                _ => format!(" {} times, which never got it", page.sent),
+                ObligationStatus::Late(at) => {
+                    format!(" {MIN_SENDS} times, and the first copy arrived only at {at}ms")
+                }
+                _ => format!(" {} times, but no copy arrived", page.sent),
             },
         )
     }

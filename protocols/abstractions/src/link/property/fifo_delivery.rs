@@ -1,29 +1,31 @@
-//! FIFO delivery: what is sent earlier is delivered earlier (FPL4).
-//!
-//! Of messages that look alike the oldest that is missing is taken to be the one that is delivered.
-//! Once one of two processes has crashed, what was under way between them may be lost: that is the business of reliable
-//! delivery. From then on only a message that comes after a later one breaks the order.
-//!
-//! Messages from a Byzantine sender are not checked, nor are the deliveries that a process reports in the instant of its recovery.
+//! The FIFO delivery property of links.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use sim_core::kernel::summary::summary;
 
 use super::Port;
-use super::book::{Book, Step};
+use super::ledger::{MessageLedger, Step};
 
-/// The checker. It remembers only what has not been delivered yet.
+/// Checker for FIFO delivery (FPL4): if a process sends `m1` and then `m2` to the same receiver, the receiver does not
+/// deliver `m2` unless it has already delivered `m1`.
+///
+/// Once the sender or the receiver has crashed, messages between them may be lost, which is a matter for reliable
+/// delivery. From then on, gaps are allowed, and the only violation is delivering `m1` after `m2`.
+///
+/// A delivery is matched to the oldest undelivered send of an identical message, preferably one that has not been
+/// skipped. Only undelivered messages are stored. Messages from a Byzantine sender are not checked, nor are deliveries
+/// that a process replays at the instant of its recovery.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct FifoDelivery<M> {
-    book: Book<M>,
+    book: MessageLedger<M>,
     lines: BTreeMap<Ends, Line<M>>,
     deliveries: u64,
-    /// A process has delivered what was not the first message from another one to it.
+    /// Whether any process has delivered a message other than the first one of its channel.
     bound: bool,
 }
 
@@ -33,20 +35,20 @@ struct Ends {
     to: NodeId,
 }
 
-/// What one process sends to another.
+/// The messages from one sender to one receiver, numbered in send order.
 #[derive(Clone, Debug, Hash)]
 struct Line<M> {
-    /// The number of the next message.
+    /// The sequence number of the next message.
     next: u64,
-    /// All numbers below have been passed by something that was delivered.
+    /// The highest sequence number delivered so far. Undelivered messages with lower numbers have been skipped.
     passed: u64,
-    /// What has not been delivered, by number and by message.
+    /// The sequence numbers of the undelivered messages. `numbers` indexes the same set by payload.
     missing: BTreeSet<u64>,
     numbers: BTreeMap<M, VecDeque<u64>>,
 }
 
 impl<M: Payload> FifoDelivery<M> {
-    pub(super) const fn new(book: Book<M>) -> Self {
+    pub(super) const fn new(book: MessageLedger<M>) -> Self {
         FifoDelivery {
             book,
             lines: BTreeMap::new(),
@@ -57,7 +59,11 @@ impl<M: Payload> FifoDelivery<M> {
 }
 
 impl<M: Payload> Property<Port<M>> for FifoDelivery<M> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Port<M>>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Port<M>>,
+    ) -> Result<(), Violation> {
         for (trip, step) in self.book.steps(moment, fact) {
             let failures = &self.book.failures;
             let (from, to) = (trip.from, trip.to);
@@ -66,11 +72,11 @@ impl<M: Payload> Property<Port<M>> for FifoDelivery<M> {
                 line.send(trip.msg);
                 continue;
             }
-            if failures.has_failed(from) || failures.recovery(to, moment).is_some() {
+            if failures.is_untrusted(from) || failures.recovery_at(to, moment).is_some() {
                 continue;
             }
             let Some(number) = line.deliver(&trip.msg) else {
-                continue; // Nobody sent it, or it comes twice: other properties see to that.
+                continue; // Spurious and duplicate deliveries are covered by other properties.
             };
             self.deliveries += 1;
             self.bound |= number > 0;
@@ -94,9 +100,9 @@ impl<M: Payload> Property<Port<M>> for FifoDelivery<M> {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        // One message is in any order.
-        Finding::held(if self.bound { self.deliveries } else { 0 }, "delivery")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        // A single message per channel does not exercise the property.
+        CheckResult::held(if self.bound { self.deliveries } else { 0 }, "delivery")
     }
 }
 
@@ -118,7 +124,8 @@ impl<M: Payload> Line<M> {
         self.next += 1;
     }
 
-    /// The number of what was delivered: the oldest missing one that nothing has passed, else the oldest of all.
+    /// Removes and returns the sequence number of a delivered message. Among identical undelivered messages, picks the
+    /// oldest that has not been skipped, or else the oldest. Returns `None` if there is none.
     fn deliver(&mut self, msg: &M) -> Option<u64> {
         let of = self.numbers.get_mut(msg)?;
         let place = of.iter().position(|number| *number >= self.passed);

@@ -1,14 +1,15 @@
-//! What a link promises, and who checks it (CGR ch. 2.4).
+//! Properties of point-to-point links and their checkers (CGR §2.4).
 //!
-//! The books assume that messages are unique. Workloads repeat themselves, so a checker counts: two messages from the same
-//! process to the same process that look alike are two messages.
+//! The literature assumes that messages are unique. Workloads can repeat a payload, so the checkers count sends: two
+//! identical messages with the same sender and receiver are two messages.
 //!
-//! *Correct* is who has not crashed for good and has not begun to deviate: after its recovery a process is correct again.
+//! A process is *correct* if it is up and has never omitted a message or deviated from its algorithm. A crashed process
+//! is correct again after it recovers.
 
-mod book;
 mod fair_loss;
 mod fifo_delivery;
 mod finite_duplication;
+mod ledger;
 mod no_creation;
 mod no_duplication;
 mod reliable_delivery;
@@ -20,98 +21,99 @@ use alloc::boxed::Box;
 
 use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::port::{
-    Authentic, FairLoss, Fifo, Guarantee, Link, Logged, Payload, Perfect, Stubborn,
+    Authenticated, FairLoss, Fifo, Guarantee, Link, Logged, Payload, Perfect, Stubborn,
 };
-use sim_core::kernel::property::{About, Adapted, Kind, Property};
+use sim_core::kernel::property::{Adapted, Property, PropertyInfo, PropertyKind};
 
 use super::authenticated::AuthenticFairLoss;
-use book::Book;
 use fair_loss::FairDelivery;
-pub use fair_loss::OFTEN;
+pub use fair_loss::MIN_SENDS;
 use fifo_delivery::FifoDelivery;
 use finite_duplication::FiniteDuplication;
+use ledger::MessageLedger;
 use no_creation::NoCreation;
 use no_duplication::NoDuplication;
 use reliable_delivery::ReliableDelivery;
 use stubborn_delivery::StubbornDelivery;
 
-/// What passes through a link is the same whatever it guarantees: checkers look at this one, and are compiled once.
+/// The port that the checkers observe. All link guarantees have the same requests and indications, so using one port
+/// type compiles each checker only once.
 type Port<M> = Link<M, Perfect>;
 
-/// A guarantee of a link, as the list of properties that make it up.
+/// The properties that make up a link guarantee.
 pub trait Promises: Guarantee {
-    /// Its properties, with their numbers in the literature.
-    const PROMISED: &'static [About];
-    /// Whose messages must arrive.
+    /// The guaranteed properties, with their labels in the literature.
+    const PROMISED: &'static [PropertyInfo];
+    /// The senders whose messages must be delivered.
     const SENDERS: Senders = Senders::Correct;
 }
 
-/// Whose messages reliable delivery is about.
+/// The senders that reliable delivery covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Senders {
-    /// Correct processes.
+    /// All correct processes.
     Correct,
-    /// Correct processes that never crashed: a logged link keeps what was received, not what is to be sent.
+    /// Correct processes that have never crashed. A logged link persists received messages, but not outgoing ones.
     NeverCrashed,
 }
 
-const FAIR_LOSS: About = About {
+const FAIR_LOSS: PropertyInfo = PropertyInfo {
     name: "fair_loss",
     number: "FLL1",
-    kind: Kind::Liveness,
-    meaning: "If a correct process keeps sending a message to a correct process, copies of it keep arriving.",
+    kind: PropertyKind::Liveness,
+    description: "If a correct process keeps sending a message to a correct process, copies of it keep arriving.",
 };
 
-const FINITE_DUPLICATION: About = About {
+const FINITE_DUPLICATION: PropertyInfo = PropertyInfo {
     name: "finite_duplication",
     number: "FLL2",
-    kind: Kind::Liveness,
-    meaning: "If a correct process stops sending a message, copies of it stop arriving.",
+    kind: PropertyKind::Liveness,
+    description: "If a correct process stops sending a message, copies of it stop arriving.",
 };
 
-const STUBBORN_DELIVERY: About = About {
+const STUBBORN_DELIVERY: PropertyInfo = PropertyInfo {
     name: "stubborn_delivery",
     number: "SL1",
-    kind: Kind::Liveness,
-    meaning: "If a correct process sends a message once to a correct process, that one delivers it again and again.",
+    kind: PropertyKind::Liveness,
+    description: "If a correct process sends a message once to a correct process, the receiver delivers it infinitely often.",
 };
 
-const RELIABLE_DELIVERY: About = About {
+const RELIABLE_DELIVERY: PropertyInfo = PropertyInfo {
     name: "reliable_delivery",
     number: "PL1",
-    kind: Kind::Liveness,
-    meaning: "If a correct process sends a message to a correct process, that one eventually delivers it.",
+    kind: PropertyKind::Liveness,
+    description: "If a correct process sends a message to a correct process, the receiver eventually delivers it.",
 };
 
-const NO_DUPLICATION: About = About {
+const NO_DUPLICATION: PropertyInfo = PropertyInfo {
     name: "no_duplication",
     number: "PL2",
-    kind: Kind::Safety,
-    meaning: "No message is delivered by a process more than once; what it says again in the instant of its recovery is its log, and does not count.",
+    kind: PropertyKind::Safety,
+    description: "No process delivers a message more than once. Repeating a logged delivery at recovery does not count.",
 };
 
-const NO_CREATION: About = About {
+const NO_CREATION: PropertyInfo = PropertyInfo {
     name: "no_creation",
     number: "PL3",
-    kind: Kind::Safety,
-    meaning: "If a message is delivered with a sender, that sender sent it before to who delivers it.",
+    kind: PropertyKind::Safety,
+    description: "If a process delivers a message with sender p, then p previously sent that message to it.",
 };
 
-const FIFO_DELIVERY: About = About {
+const FIFO_DELIVERY: PropertyInfo = PropertyInfo {
     name: "fifo_delivery",
     number: "FPL4",
-    kind: Kind::Safety,
-    meaning: "If a process sends two messages to the same process, the later is not delivered before the earlier.",
+    kind: PropertyKind::Safety,
+    description: "If a process sends two messages to the same process, the later is not delivered before the earlier.",
 };
 
-const AUTHENTICITY: About = About {
+const AUTHENTICITY: PropertyInfo = PropertyInfo {
     name: "authenticity",
     number: "AL3",
-    kind: Kind::Safety,
-    meaning: "If a message is delivered with a correct sender, that sender sent it before to who delivers it.",
+    kind: PropertyKind::Safety,
+    description: "If a process delivers a message with a correct sender p, then p previously sent that message to it.",
 };
 
-const ALL: &[About] = &[
+const ALL: &[PropertyInfo] = &[
     FAIR_LOSS,
     FINITE_DUPLICATION,
     STUBBORN_DELIVERY,
@@ -123,26 +125,26 @@ const ALL: &[About] = &[
 ];
 
 impl Promises for FairLoss {
-    const PROMISED: &'static [About] =
+    const PROMISED: &'static [PropertyInfo] =
         &[FAIR_LOSS, FINITE_DUPLICATION, NO_CREATION.numbered("FLL3")];
 }
 
 impl Promises for AuthenticFairLoss {
-    const PROMISED: &'static [About] = &[FAIR_LOSS, FINITE_DUPLICATION, AUTHENTICITY];
+    const PROMISED: &'static [PropertyInfo] = &[FAIR_LOSS, FINITE_DUPLICATION, AUTHENTICITY];
 }
 
 impl Promises for Stubborn {
-    const PROMISED: &'static [About] = &[STUBBORN_DELIVERY, NO_CREATION.numbered("SL2")];
+    const PROMISED: &'static [PropertyInfo] = &[STUBBORN_DELIVERY, NO_CREATION.numbered("SL2")];
 }
 
 impl Promises for Perfect {
-    const PROMISED: &'static [About] = &[RELIABLE_DELIVERY, NO_DUPLICATION, NO_CREATION];
+    const PROMISED: &'static [PropertyInfo] = &[RELIABLE_DELIVERY, NO_DUPLICATION, NO_CREATION];
 }
 
 impl Promises for Logged {
-    const PROMISED: &'static [About] = &[
-        About {
-            meaning: "If a process that never crashes sends a message to a correct process, that one eventually delivers it.",
+    const PROMISED: &'static [PropertyInfo] = &[
+        PropertyInfo {
+            description: "If a process that never crashes sends a message to a correct process, the receiver eventually delivers it.",
             ..RELIABLE_DELIVERY.numbered("LPL1")
         },
         NO_DUPLICATION.numbered("LPL2"),
@@ -152,7 +154,7 @@ impl Promises for Logged {
 }
 
 impl Promises for Fifo {
-    const PROMISED: &'static [About] = &[
+    const PROMISED: &'static [PropertyInfo] = &[
         RELIABLE_DELIVERY.numbered("FPL1"),
         NO_DUPLICATION.numbered("FPL2"),
         NO_CREATION.numbered("FPL3"),
@@ -160,33 +162,33 @@ impl Promises for Fifo {
     ];
 }
 
-impl Promises for Authentic {
-    const PROMISED: &'static [About] = &[
+impl Promises for Authenticated {
+    const PROMISED: &'static [PropertyInfo] = &[
         RELIABLE_DELIVERY.numbered("AL1"),
         NO_DUPLICATION.numbered("AL2"),
         AUTHENTICITY,
     ];
 }
 
-/// All properties that can be asked of a link with the guarantee `Q`: those it promises, then those it does not.
-pub fn askable<Q: Promises>() -> impl Iterator<Item = About> {
-    About::askable(Q::PROMISED, ALL)
+/// Returns the properties that a scenario can assert for a link: first those that `Q` guarantees, then the others.
+pub fn askable<Q: Promises>() -> impl Iterator<Item = PropertyInfo> {
+    PropertyInfo::assertable(Q::PROMISED, ALL)
 }
 
-/// The checker of the property `name` over the processes of the `overlay`, if there is one.
+/// Returns the checker of the property `name` for the processes of `overlay`, or `None` if the name is unknown.
 #[must_use]
 pub fn checker<M: Payload, Q: Promises>(
     name: &str,
     overlay: &Overlay,
 ) -> Option<Box<dyn Property<Link<M, Q>>>> {
-    let (book, deliveries) = (Book::new(overlay), 0);
+    let (book, deliveries) = (MessageLedger::new(overlay), 0);
     let property: Box<dyn Property<Port<M>>> = match name {
         "fair_loss" => Box::new(FairDelivery(book)),
         "finite_duplication" => Box::new(FiniteDuplication(book)),
-        "stubborn_delivery" => Box::new(StubbornDelivery(Book::new(overlay))),
+        "stubborn_delivery" => Box::new(StubbornDelivery(MessageLedger::new(overlay))),
         "reliable_delivery" => Box::new(ReliableDelivery {
             senders: Q::SENDERS,
-            book: Book::new(overlay),
+            book: MessageLedger::new(overlay),
         }),
         "no_duplication" => Box::new(NoDuplication { book, deliveries }),
         "no_creation" | "authenticity" => Box::new(NoCreation {

@@ -1,28 +1,33 @@
-//! No duplication: no message is delivered more than once (PL2, LPL2, FPL2, AL2).
-//!
-//! Of messages that look alike no more may be delivered than were sent; what was never sent, one may be wrong about once.
-//! What a process says in the instant in which it recovers is read from its log, and no second delivery.
-//!
-//! Messages from a Byzantine sender are not checked, because it may send a message any number of times.
+//! The no-duplication property of links.
 
 use alloc::format;
 
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use sim_core::kernel::summary::summary;
 
 use super::Port;
-use super::book::{Book, Step};
+use super::ledger::{MessageLedger, Step};
 
-/// The checker.
+/// Checker for no duplication (PL2, LPL2, FPL2, AL2): no process delivers a message more than once.
+///
+/// Identical messages may be delivered as often as they were sent. A message that was never sent may be delivered once,
+/// because the no-creation property covers that case. A delivery that a process replays from its log at the instant of
+/// its recovery is not a duplicate.
+///
+/// Messages from a Byzantine sender are not checked, because it may send a message any number of times.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct NoDuplication<M> {
-    pub(super) book: Book<M>,
+    pub(super) book: MessageLedger<M>,
     pub(super) deliveries: u64,
 }
 
 impl<M: Payload> Property<Port<M>> for NoDuplication<M> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Port<M>>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Port<M>>,
+    ) -> Result<(), Violation> {
         for (trip, step) in self.book.steps(moment, fact) {
             let failures = &self.book.failures;
             let page = self.book.pages.entry(trip.clone()).or_default();
@@ -30,10 +35,11 @@ impl<M: Payload> Property<Port<M>> for NoDuplication<M> {
                 page.sent += 1;
                 continue;
             }
-            // A log may hold what was said before; if it was not, this is the first time.
-            let is_read = page.arrived > 0 && failures.recovery(trip.to, moment).is_some();
-            // Who knows what a liar has sent.
-            if is_read || failures.has_failed(trip.from) {
+            // A delivery at recovery is a replay only if the message was delivered before. Otherwise, it is the first
+            // delivery.
+            let is_read = page.arrived > 0 && failures.recovery_at(trip.to, moment).is_some();
+            // The number of sends by a Byzantine process is unknown.
+            if is_read || failures.is_untrusted(trip.from) {
                 continue;
             }
             self.deliveries += 1;
@@ -51,7 +57,7 @@ impl<M: Payload> Property<Port<M>> for NoDuplication<M> {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.deliveries, "delivery")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.deliveries, "delivery")
     }
 }

@@ -1,22 +1,25 @@
-//! Reliable delivery: what a correct process sends to a correct process arrives (PL1, LPL1, FPL1, AL1).
-//!
-//! Identical messages are separate obligations, each with its own deadline. A delivery discharges the oldest pending one. Deliveries
-//! that a recovering process replays from its log discharge nothing.
+//! The reliable delivery property of links.
 
 use alloc::collections::VecDeque;
 use alloc::format;
 
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::{End, Fact, Fate, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, Moment, ObligationStatus, Observation, Property, RunEnd, Violation,
+};
 
-use super::book::{Book, LongestWait, Step};
+use super::ledger::{LongestWait, MessageLedger, Step};
 use super::{Port, Senders};
 
-/// The checker.
+/// Checker for reliable delivery (PL1, LPL1, FPL1, AL1): if a correct process sends a message to a correct process, the
+/// receiver eventually delivers it. For LPL1, the sender must never have crashed.
+///
+/// Identical messages are separate obligations, each with its own deadline. A delivery discharges the oldest pending
+/// one. Deliveries that a recovering process replays from its log discharge nothing.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct ReliableDelivery<M> {
     pub(super) senders: Senders,
-    pub(super) book: Book<M, Copies>,
+    pub(super) book: MessageLedger<M, Copies>,
 }
 
 /// The sends and deliveries of identical messages.
@@ -44,9 +47,13 @@ impl Copies {
 }
 
 impl<M: Payload> Property<Port<M>> for ReliableDelivery<M> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Port<M>>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Port<M>>,
+    ) -> Result<(), Violation> {
         for (trip, step) in self.book.steps(moment, fact) {
-            let recovery = self.book.failures.recovery(trip.to, moment);
+            let recovery = self.book.failures.recovery_at(trip.to, moment);
             let copies = self.book.pages.entry(trip).or_default();
             if step == Step::Sent {
                 copies.pending.push_back(moment);
@@ -61,9 +68,9 @@ impl<M: Payload> Property<Port<M>> for ReliableDelivery<M> {
                 }
             }
         }
-        // A process that joins neither owes nor is owed the messages from before.
-        if let Fact::Recovered(node) = *fact
-            && self.book.failures.joined(node) == Some(moment)
+        // Messages sent to or by a process before it joined need not be delivered.
+        if let Observation::Recovered(node) = *fact
+            && self.book.failures.last_join(node) == Some(moment)
         {
             let pages = &mut self.book.pages;
             pages.retain(|trip, _| trip.from != node && trip.to != node);
@@ -71,7 +78,7 @@ impl<M: Payload> Property<Port<M>> for ReliableDelivery<M> {
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let (book, senders) = (&self.book, self.senders);
         book.settle(
             ["arrived", "had not arrived when the run ended"],
@@ -79,9 +86,12 @@ impl<M: Payload> Property<Port<M>> for ReliableDelivery<M> {
                 let pending = copies
                     .pending
                     .front()
-                    .map(|sent| (*sent, end.fate(sent.at, None)));
-                let broken = pending.filter(|(_, fate)| *fate == Fate::Broken);
-                let discharged = copies.slowest.0.map(|(sent, _)| (sent, Fate::Discharged));
+                    .map(|sent| (*sent, end.obligation_status(sent.at, None)));
+                let broken = pending.filter(|(_, fate)| *fate == ObligationStatus::Violated);
+                let discharged = copies
+                    .slowest
+                    .0
+                    .map(|(sent, _)| (sent, ObligationStatus::Discharged));
                 let worst = broken
                     .or(copies.slowest.late(end))
                     .or(pending)
@@ -90,7 +100,7 @@ impl<M: Payload> Property<Port<M>> for ReliableDelivery<M> {
                 worst.filter(|(sent, _)| may_send && book.is_bound_since(trip, *sent))
             },
             |copies, fate| match (fate, copies.discharged + copies.pending.len()) {
-                (Fate::Late(at), _) => format!(", which delivered it only at {at}ms"),
+                (ObligationStatus::Late(at), _) => format!(", which delivered it only at {at}ms"),
                 (_, 1) => ", which never delivered it".into(),
                 (_, sent) => format!(
                     " {sent} times, which delivered it only {}",

@@ -1,20 +1,23 @@
-//! Stubborn delivery: what is sent once is delivered again and again (SL1).
-//!
-//! No finite run shows *infinitely often*, so the checker requires this of a message between correct processes: the first send and
-//! every delivery are followed by another delivery within the time limit. A run that goes idle violates the property. The result is
-//! pending until the message has been delivered twice and the deadline of the first send has passed.
+//! The stubborn delivery property of links.
 
 use alloc::format;
 
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::{End, Fact, Fate, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, Moment, ObligationStatus, Observation, Property, RunEnd, Violation,
+};
 
 use super::Port;
-use super::book::{Book, LongestWait, Step};
+use super::ledger::{LongestWait, MessageLedger, Step};
 
-/// The checker.
+/// Checker for stubborn delivery (SL1): if a correct process sends a message once to a correct process, the receiver
+/// delivers it infinitely often.
+///
+/// The checker uses a finite approximation: the first send and every delivery must be followed by another delivery
+/// within the time limit. A run that goes idle violates the property. The result is pending until the message has been
+/// delivered twice and the deadline of the first send has passed.
 #[derive(Clone, Debug, Hash)]
-pub(super) struct StubbornDelivery<M>(pub(super) Book<M, Deliveries>);
+pub(super) struct StubbornDelivery<M>(pub(super) MessageLedger<M, Deliveries>);
 
 /// The deliveries of a message since its first send.
 #[derive(Clone, Debug, Hash)]
@@ -27,9 +30,13 @@ pub(super) struct Deliveries {
 }
 
 impl<M: Payload> Property<Port<M>> for StubbornDelivery<M> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Port<M>>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Port<M>>,
+    ) -> Result<(), Violation> {
         for (trip, step) in self.0.steps(moment, fact) {
-            let Book {
+            let MessageLedger {
                 pages,
                 failures,
                 disruptions,
@@ -56,28 +63,30 @@ impl<M: Payload> Property<Port<M>> for StubbornDelivery<M> {
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let book = &self.0;
         book.settle(
             [
-                "came again and again",
-                "had not come often enough when the run ended",
+                "kept arriving",
+                "had not arrived often enough when the run ended",
             ],
             |trip, known| {
                 let fate = match known.longest_gap.late(end) {
-                    _ if end.is_final(known.last.at) => Fate::Broken,
+                    _ if end.is_final(known.last.at) => ObligationStatus::Violated,
                     Some((_, late)) => late,
-                    None if known.count > 1 && end.is_final(known.sent.at) => Fate::Discharged,
-                    None => Fate::Pending,
+                    None if known.count > 1 && end.is_final(known.sent.at) => {
+                        ObligationStatus::Discharged
+                    }
+                    None => ObligationStatus::Pending,
                 };
                 book.is_bound_since(trip, known.sent)
                     .then_some((known.sent, fate))
             },
             |known, fate| match (fate, known.count) {
-                (Fate::Late(at), _) => {
+                (ObligationStatus::Late(at), _) => {
                     format!(", which went too long without a copy before {at}ms")
                 }
-                (_, 0) => ", which delivered it never".into(),
+                (_, 0) => ", which never delivered it".into(),
                 (_, 1) => ", which delivered it only once".into(),
                 _ => format!(
                     ", which delivered it for the last time at {}ms",

@@ -1,22 +1,22 @@
-//! Deadlines of identical messages.
+//! Tests for the deadlines and log replay in reliable and stubborn delivery.
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::port::{Arrival, Group, Net, Transmit};
-use sim_core::kernel::property::{End, Fact, Finding, Moment};
+use sim_core::kernel::property::{CheckResult, Moment, Observation, RunEnd};
 use sim_core::kernel::time::SimTime;
 
 use super::checker;
-use crate::broken::{end, is_violated};
+use crate::test_support::{is_violated, run_end};
 
-const SEND: Fact<'_, Net<u8>> = Fact::Requested(
+const SEND: Observation<'_, Net<u8>> = Observation::Requested(
     NodeId(0),
     &Transmit {
         to: Group::One(NodeId(1)),
         msg: 7,
     },
 );
-const DELIVER: Fact<'_, Net<u8>> = Fact::Indicated(
+const DELIVER: Observation<'_, Net<u8>> = Observation::Indicated(
     NodeId(1),
     &Arrival {
         from: NodeId(0),
@@ -24,7 +24,7 @@ const DELIVER: Fact<'_, Net<u8>> = Fact::Indicated(
     },
 );
 
-fn is_unreliable(facts: &[(u64, Fact<'_, Net<u8>>)]) -> bool {
+fn is_unreliable(facts: &[(u64, Observation<'_, Net<u8>>)]) -> bool {
     is_violated(checker("reliable_delivery", &Overlay::complete(2)), facts)
 }
 
@@ -52,7 +52,10 @@ fn each_identical_send_has_its_own_deadline() {
 
 #[test]
 fn a_replayed_delivery_discharges_no_send() {
-    let (crash, recover) = (Fact::Crashed(NodeId(1)), Fact::Recovered(NodeId(1)));
+    let (crash, recover) = (
+        Observation::Crashed(NodeId(1)),
+        Observation::Recovered(NodeId(1)),
+    );
     let facts = [
         (0, SEND),
         (1, DELIVER),
@@ -69,22 +72,23 @@ fn a_replayed_delivery_discharges_no_send() {
 #[test]
 fn stubborn_delivery_checks_every_gap() {
     let finding = |times: &[u64]| {
-        let mut checker = checker("stubborn_delivery", &Overlay::complete(2)).expect("it exists");
+        let mut checker = checker("stubborn_delivery", &Overlay::complete(2))
+            .expect("`stubborn_delivery` is a link property");
         let moment = |ms| Moment {
             at: SimTime::from_nanos(ms * 1_000_000),
             event: ms,
         };
-        assert_eq!(checker.see(moment(0), &SEND), Ok(()));
+        assert_eq!(checker.observe(moment(0), &SEND), Ok(()));
         for ms in times {
-            assert_eq!(checker.see(moment(*ms), &DELIVER), Ok(()));
+            assert_eq!(checker.observe(moment(*ms), &DELIVER), Ok(()));
         }
-        checker.finish(&End {
+        checker.finish(&RunEnd {
             at: moment(180).at,
-            quiet_since: None,
-            ..end()
+            idle_since: None,
+            ..run_end()
         })
     };
-    assert!(matches!(finding(&[10, 100, 170]), Finding::Held(_)));
-    assert!(matches!(finding(&[10, 160, 170]), Finding::Violated(_)));
-    assert!(matches!(finding(&[90]), Finding::Pending(_)));
+    assert!(matches!(finding(&[10, 100, 170]), CheckResult::Held(_)));
+    assert!(matches!(finding(&[10, 160, 170]), CheckResult::Violated(_)));
+    assert!(matches!(finding(&[90]), CheckResult::Pending(_)));
 }

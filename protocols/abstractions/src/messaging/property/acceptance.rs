@@ -1,64 +1,70 @@
-//! What can be measured of what a broker accepts: how long that takes, how much it takes, and how long it keeps it.
+//! Metrics for accepted messages: confirmation latency, throughput and retention time.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
 
-use sim_core::kernel::distribution::Distribution;
+use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::property::{
-    End, Fact, FailurePattern, Finding, Measure, Metric, Moment, Property, Quantity, Violation,
+    CheckResult, FailurePattern, MeasuredValue, Measurement, Metric, Moment, Observation, Property,
+    RunEnd, Violation,
 };
 use sim_core::kernel::time::SimTime;
 
 use crate::messaging::MessageId;
-use crate::messaging::port::{End as Ending, Messaging, Progress};
+use crate::messaging::port::{MessageEvent, Messaging, RemovalReason as Ending};
 
-/// The observer. It remembers what was published as long as the broker may have it.
+/// An observer that measures how quickly a broker accepts messages and how long it retains them. It stores the publish
+/// time of each message until the message is rejected or removed.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Acceptance {
     failures: FailurePattern,
     published: BTreeMap<MessageId, SimTime>,
-    latency: Distribution,
-    kept: Distribution,
+    latency: Histogram,
+    kept: Histogram,
     accepted: u64,
 }
 
 impl Acceptance {
-    /// What it finds.
+    /// The metrics that this observer reports.
     pub const METRICS: &'static [Metric] = &[
-        Metric::times(
+        Metric::durations(
             "accept_latency",
-            "time from the publishing of a message until its producer hears that the broker has accepted it",
+            "time from publishing a message until its producer receives the confirmation",
         ),
         Metric::number(
             "accepted_per_second",
-            "messages of which producers have heard that the broker has accepted them, a second of virtual time",
+            "confirmed messages per second of virtual time",
         ),
-        Metric::times(
+        Metric::durations(
             "kept",
-            "time from the publishing of a record until the log deletes it, because its retention is over",
+            "time from publishing a record until retention deletes it",
         ),
     ];
 }
 
 impl Property<Messaging> for Acceptance {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Messaging>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Messaging>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match fact {
-            Fact::Indicated(node, _) if self.failures.has_failed(*node) => (),
-            Fact::Indicated(_, Progress::Published(id)) => {
+            Observation::Indicated(node, _) if self.failures.is_untrusted(*node) => (),
+            Observation::Indicated(_, MessageEvent::Published(id)) => {
                 self.published.insert(*id, moment.at);
             }
-            Fact::Indicated(_, Progress::Refused(id)) => {
+            Observation::Indicated(_, MessageEvent::Refused(id)) => {
                 self.published.remove(id);
             }
-            Fact::Indicated(_, Progress::Accepted(id)) => {
+            Observation::Indicated(_, MessageEvent::Accepted(id)) => {
                 self.accepted += 1;
                 if let Some(published) = self.published.get(id) {
                     self.latency.add(*published, moment);
                 }
             }
-            Fact::Indicated(_, Progress::Ended { id, why, .. }) => {
-                if let (Some(published), Ending::Deleted) = (self.published.remove(id), why) {
+            Observation::Indicated(_, MessageEvent::Ended { id, reason, .. }) => {
+                if let (Some(published), Ending::Deleted) = (self.published.remove(id), reason) {
                     self.kept.add(published, moment);
                 }
             }
@@ -67,20 +73,20 @@ impl Property<Messaging> for Acceptance {
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
-        let times = |name, times: &Distribution| Measure {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let times = |name, times: &Histogram| Measurement {
             name,
-            quantity: Quantity::Times(times.clone()),
+            value: MeasuredValue::Durations(times.clone()),
         };
         let mut measures = vec![
             times("accept_latency", &self.latency),
             times("kept", &self.kept),
         ];
-        measures.extend(Measure::per_second(
+        measures.extend(Measurement::per_second(
             "accepted_per_second",
             self.accepted,
             end,
         ));
-        Finding::Measured(measures)
+        CheckResult::Measured(measures)
     }
 }

@@ -1,115 +1,127 @@
-//! A change and the event that tells of it: neither without the other.
+//! The `no_lost_event` and `no_ghost_event` properties.
 
 use alloc::format;
 
 use sim_core::kernel::property::{
-    End, Fact, FailurePattern, Finding, Moment, Obligations, Property, Violation,
+    CheckResult, FailurePattern, Moment, Obligations, Observation, Property, RunEnd, Violation,
 };
 
-use crate::messaging::port::{Messaging, Progress};
-use crate::messaging::{MessageId, Producing};
-use crate::seen::Seen;
+use crate::messaging::port::{MessageEvent, Messaging};
+use crate::messaging::{MessageId, ProducerId};
+use crate::seen::SeenSet;
 
-/// What is not to be missing.
+/// One of the two parts of a dual write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Missing {
-    /// The event of a change that was committed.
+    /// The processing of the event that announces a state change.
     Event,
-    /// The change that an event tells of.
+    /// The commit of the state change that an event announces.
     Change,
 }
 
-/// The checker. A crash releases nobody: it is what this is about.
+/// Checks that a state change and the event that announces it either both take effect or neither does.
+///
+/// * `no_lost_event`: if a producer commits a state change, its event is eventually processed.
+/// * `no_ghost_event`: if an event is processed, its state change is eventually committed.
+///
+/// Both properties must hold even if the producer crashes. Neither applies to a Byzantine producer.
 #[derive(Clone, Debug, Hash)]
 pub struct ChangeAndEvent {
     missing: Missing,
     failures: FailurePattern,
-    /// Events that tell of a change.
-    telling: Seen<Producing>,
-    committed: Seen<Producing>,
-    /// Events that were processed.
-    heard: Seen<Producing>,
+    /// The events that announce a state change.
+    telling: SeenSet<ProducerId>,
+    committed: SeenSet<ProducerId>,
+    /// The events that have been processed.
+    heard: SeenSet<ProducerId>,
     owed: Obligations<MessageId>,
     pairs: u64,
 }
 
 impl ChangeAndEvent {
-    /// Looks for what is missing.
+    /// Creates a checker that requires the given part to occur once the other part has occurred.
     #[must_use]
     pub const fn new(missing: Missing) -> Self {
         ChangeAndEvent {
             missing,
             failures: FailurePattern::new(),
-            telling: Seen::new(),
-            committed: Seen::new(),
-            heard: Seen::new(),
+            telling: SeenSet::new(),
+            committed: SeenSet::new(),
+            heard: SeenSet::new(),
             owed: Obligations::new(),
             pairs: 0,
         }
     }
 
-    /// One half is there: the `other` is owed, if it is not there yet.
+    /// Records one part of a dual write. Discharges the obligation if the other part has already occurred. Otherwise,
+    /// adds an obligation if the other part is the required one.
     fn on_half(&mut self, half: Missing, id: MessageId, moment: Moment) {
-        let MessageId { producer, number } = id;
+        let MessageId { producer, seq } = id;
         let (own, other) = match half {
             Missing::Change => (&mut self.committed, &self.heard),
             Missing::Event => (&mut self.heard, &self.committed),
         };
-        if !own.insert_from(producer, number) {
+        if !own.insert_from(producer, seq) {
             return;
         }
-        if other.contains_from(producer, number) {
+        if other.contains_from(producer, seq) {
             self.pairs += 1;
             self.owed.discharge(&id, moment);
-        } else if half != self.missing && !self.failures.has_failed(producer.node) {
-            self.owed.owe(id, moment, producer.node, ());
+        } else if half != self.missing && !self.failures.is_untrusted(producer.node) {
+            self.owed.add(id, moment, producer.node, ());
         }
     }
 }
 
 impl Property<Messaging> for ChangeAndEvent {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Messaging>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Messaging>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match *fact {
-            Fact::Indicated(node, _) if self.failures.has_failed(node) => (),
-            Fact::Indicated(_, Progress::Announced(id)) => {
-                self.telling.insert_from(id.producer, id.number);
+            Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
+            Observation::Indicated(_, MessageEvent::Announced(id)) => {
+                self.telling.insert_from(id.producer, id.seq);
             }
-            Fact::Indicated(_, Progress::Committed(id)) => {
+            Observation::Indicated(_, MessageEvent::Committed(id)) => {
                 self.on_half(Missing::Change, *id, moment);
             }
-            Fact::Indicated(_, Progress::Processed { id, .. } | Progress::Read { id, .. }) => {
-                if self
-                    .telling
-                    .contains_from(id.in_queue(0).producer, id.number)
-                {
+            Observation::Indicated(
+                _,
+                MessageEvent::Processed { id, .. } | MessageEvent::Read { id, .. },
+            ) => {
+                if self.telling.contains_from(id.in_queue(0).producer, id.seq) {
                     self.on_half(Missing::Event, id.in_queue(0), moment);
                 }
             }
-            Fact::Failed(node) | Fact::Excused(node) => self.owed.forgive(node),
-            Fact::Disrupted(until) => self.owed.suspend(moment, until),
-            Fact::Requested(..)
-            | Fact::Indicated(..)
-            | Fact::Omitted(_)
-            | Fact::Recovered(_)
-            | Fact::Healed
-            | Fact::Away(_)
-            | Fact::Crashed(_) => (),
+            Observation::Byzantine(node) | Observation::Excluded(node) => {
+                self.owed.cancel_for_node(node)
+            }
+            Observation::Disrupted(until) => self.owed.suspend(moment, until),
+            Observation::Requested(..)
+            | Observation::Indicated(..)
+            | Observation::Omitted(_)
+            | Observation::Recovered(_)
+            | Observation::Healed
+            | Observation::Away(_)
+            | Observation::Crashed(_) => (),
         }
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
-        let held = Finding::held(self.pairs, "change");
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let held = CheckResult::held(self.pairs, "change");
         self.owed
-            .settle(end, "change", held, |id, _, fate| match self.missing {
+            .finish(end, "change", held, |id, _, fate| match self.missing {
                 Missing::Event => {
-                    let fate = fate.told("was processed", "nobody has processed");
+                    let fate = fate.describe("was processed", "was not processed");
                     format!("the change {id} was committed, and its event {fate}")
                 }
                 Missing::Change => {
-                    let fate = fate.told("was committed", "was not committed");
-                    format!("{id} was processed, and the change that it tells of {fate}")
+                    let fate = fate.describe("was committed", "was not committed");
+                    format!("{id} was processed, but its state change {fate}")
                 }
             })
     }

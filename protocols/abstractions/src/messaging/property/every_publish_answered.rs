@@ -1,15 +1,17 @@
-//! Every publish is answered: a producer hears whether its message is in the queue.
+//! The `every_publish_answered` property.
 
 use alloc::format;
 
 use sim_core::kernel::property::{
-    End, Fact, FailurePattern, Finding, Moment, Obligations, Property, Violation,
+    CheckResult, FailurePattern, Moment, Obligations, Observation, Property, RunEnd, Violation,
 };
 
 use crate::messaging::MessageId;
-use crate::messaging::port::{Messaging, Progress};
+use crate::messaging::port::{MessageEvent, Messaging};
 
-/// The checker.
+/// Checks that every published message is eventually accepted or rejected.
+///
+/// The obligation is canceled if the producer crashes, omits a message or becomes Byzantine.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct EveryPublishAnswered {
     failures: FailurePattern,
@@ -18,35 +20,41 @@ pub struct EveryPublishAnswered {
 }
 
 impl Property<Messaging> for EveryPublishAnswered {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Messaging>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Messaging>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match *fact {
-            Fact::Indicated(node, _) if self.failures.has_failed(node) => (),
-            Fact::Indicated(node, Progress::Published(id)) => {
-                self.published.owe(*id, moment, node, ());
+            Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
+            Observation::Indicated(node, MessageEvent::Published(id)) => {
+                self.published.add(*id, moment, node, ());
             }
-            Fact::Indicated(_, Progress::Accepted(id) | Progress::Refused(id)) => {
+            Observation::Indicated(_, MessageEvent::Accepted(id) | MessageEvent::Refused(id)) => {
                 self.answered += u64::from(self.published.discharge(id, moment));
             }
-            Fact::Crashed(node) | Fact::Failed(node) | Fact::Excused(node) => {
-                self.published.forgive(node);
+            Observation::Crashed(node)
+            | Observation::Byzantine(node)
+            | Observation::Excluded(node) => {
+                self.published.cancel_for_node(node);
             }
-            Fact::Omitted(node) => self.published.exempt(node),
-            Fact::Disrupted(until) => self.published.suspend(moment, until),
-            Fact::Requested(..)
-            | Fact::Indicated(..)
-            | Fact::Recovered(_)
-            | Fact::Healed
-            | Fact::Away(_) => (),
+            Observation::Omitted(node) => self.published.exempt(node),
+            Observation::Disrupted(until) => self.published.suspend(moment, until),
+            Observation::Requested(..)
+            | Observation::Indicated(..)
+            | Observation::Recovered(_)
+            | Observation::Healed
+            | Observation::Away(_) => (),
         }
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
-        let held = Finding::held(self.answered, "message");
-        self.published.settle(end, "message", held, |id, _, fate| {
-            let fate = fate.told("was answered", "the broker has not answered");
-            format!("{id} was published, and {fate}")
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let held = CheckResult::held(self.answered, "message");
+        self.published.finish(end, "message", held, |id, _, fate| {
+            let fate = fate.describe("was answered", "was not answered");
+            format!("{id} was published and {fate}")
         })
     }
 }

@@ -1,4 +1,4 @@
-//! Every record replayed: what a log has accepted can be read again, until the log says that it keeps it no longer.
+//! The `every_record_replayed` property.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -6,24 +6,27 @@ use alloc::vec::Vec;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{
-    End, Fact, FailurePattern, Finding, Moment, Obligations, Property, Violation,
+    CheckResult, FailurePattern, Moment, Obligations, Observation, Property, RunEnd, Violation,
 };
 
-use crate::messaging::port::{Messaging, Progress};
-use crate::messaging::{MessageId, Producing, Replay};
-use crate::seen::Seen;
+use crate::messaging::port::{MessageEvent, Messaging};
+use crate::messaging::{MessageId, ProducerId, Replay};
+use crate::seen::SeenSet;
 
-/// The checker. It judges replays from the beginning.
+/// Checks that a replay from offset 0 eventually processes every record that was accepted before the replay started.
+///
+/// Each consumer group to which the replay applies must process the record. Records that the log reports as removed are
+/// exempt, even if they are removed during the replay. Replays from other offsets are not checked.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct EveryRecordReplayed {
     failures: FailurePattern,
-    /// Accepted, and not deleted.
+    /// The records that have been accepted and not removed.
     kept: BTreeSet<MessageId>,
-    /// Deleted, perhaps before its producer heard that it was accepted.
-    ended: Seen<Producing>,
-    /// Who reads, if there are several groups.
+    /// The removed records. A record can be removed before its producer receives the confirmation.
+    ended: SeenSet<ProducerId>,
+    /// The consumer groups that read the log, if there are several.
     groups: Vec<u8>,
-    /// What has to be read again, and by whom.
+    /// The records that must be processed again, with one copy per consumer group.
     owed: Obligations<MessageId>,
     replayed: u64,
 }
@@ -37,31 +40,35 @@ impl EveryRecordReplayed {
         };
         for id in &self.kept {
             let copies = groups.iter().map(|group| id.in_queue(*group));
-            for copy in copies.filter(|copy| replay.is_for(copy.producer.group())) {
-                self.owed.owe(copy, moment, broker, ());
+            for copy in copies.filter(|copy| replay.applies_to(copy.producer.group())) {
+                self.owed.add(copy, moment, broker, ());
             }
         }
     }
 }
 
 impl Property<Messaging> for EveryRecordReplayed {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Messaging>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Messaging>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match *fact {
-            Fact::Indicated(node, _) if self.failures.has_failed(node) => (),
-            Fact::Indicated(node, said) => match said {
-                Progress::Accepted(id) if !self.ended.contains_from(id.producer, id.number) => {
+            Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
+            Observation::Indicated(node, said) => match said {
+                MessageEvent::Accepted(id) if !self.ended.contains_from(id.producer, id.seq) => {
                     self.kept.insert(*id);
                 }
-                Progress::Routed { queues, .. } => self.groups.clone_from(queues),
-                Progress::Replayed(replay) if replay.from == 0 => {
+                MessageEvent::Routed { queues, .. } => self.groups.clone_from(queues),
+                MessageEvent::Replayed(replay) if replay.from == 0 => {
                     self.on_replay(*replay, node, moment);
                 }
-                Progress::Processed { id, .. } | Progress::Read { id, .. } => {
+                MessageEvent::Processed { id, .. } | MessageEvent::Read { id, .. } => {
                     self.replayed += u64::from(self.owed.discharge(id, moment));
                 }
-                Progress::Ended { id, .. } => {
-                    self.ended.insert_from(id.producer, id.number);
+                MessageEvent::Ended { id, .. } => {
+                    self.ended.insert_from(id.producer, id.seq);
                     self.kept.remove(id);
                     for group in self.groups.iter().copied().chain([0]) {
                         self.owed.discharge(&id.in_queue(group), moment);
@@ -69,23 +76,25 @@ impl Property<Messaging> for EveryRecordReplayed {
                 }
                 _ => (),
             },
-            Fact::Failed(node) | Fact::Excused(node) => self.owed.forgive(node),
-            Fact::Disrupted(until) => self.owed.suspend(moment, until),
-            Fact::Omitted(_)
-            | Fact::Recovered(_)
-            | Fact::Healed
-            | Fact::Away(_)
-            | Fact::Crashed(_)
-            | Fact::Requested(..) => (),
+            Observation::Byzantine(node) | Observation::Excluded(node) => {
+                self.owed.cancel_for_node(node)
+            }
+            Observation::Disrupted(until) => self.owed.suspend(moment, until),
+            Observation::Omitted(_)
+            | Observation::Recovered(_)
+            | Observation::Healed
+            | Observation::Away(_)
+            | Observation::Crashed(_)
+            | Observation::Requested(..) => (),
         }
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
-        let held = Finding::held(self.replayed, "record");
-        self.owed.settle(end, "record", held, |id, _, fate| {
-            let fate = fate.told("was processed again", "nobody has processed it again");
-            format!("{id} was accepted and not deleted, the log was replayed, and {fate}")
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let held = CheckResult::held(self.replayed, "record");
+        self.owed.finish(end, "record", held, |id, _, fate| {
+            let fate = fate.describe("was processed again", "was not processed again");
+            format!("{id} was still in the log at the replay and {fate}")
         })
     }
 }

@@ -1,17 +1,18 @@
-//! Every reply is received: whoever makes a request knows the reply when it comes.
-//!
-//! A request that the broker rejects needs no reply.
+//! The `every_reply_received` property.
 
 use alloc::format;
 
 use sim_core::kernel::property::{
-    End, Fact, FailurePattern, Finding, Moment, Obligations, Property, Violation,
+    CheckResult, FailurePattern, Moment, Obligations, Observation, Property, RunEnd, Violation,
 };
 
 use crate::messaging::MessageId;
-use crate::messaging::port::{Messaging, Progress};
+use crate::messaging::port::{MessageEvent, Messaging};
 
-/// The checker. A crash releases nobody: it is what this is about.
+/// Checks that a producer eventually receives a reply to each of its requests and correlates it with the request.
+///
+/// The property applies to producers that are correct at the end of the run, including those that crashed and
+/// recovered. A request that the broker rejects needs no reply.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct EveryReplyReceived {
     failures: FailurePattern,
@@ -20,40 +21,46 @@ pub struct EveryReplyReceived {
 }
 
 impl Property<Messaging> for EveryReplyReceived {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Messaging>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Messaging>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match *fact {
-            Fact::Indicated(node, _) if self.failures.has_failed(node) => (),
-            Fact::Indicated(node, Progress::Requested(id)) => {
-                self.requested.owe(*id, moment, node, ());
+            Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
+            Observation::Indicated(node, MessageEvent::Requested(id)) => {
+                self.requested.add(*id, moment, node, ());
             }
-            Fact::Indicated(_, Progress::Replied(id)) => {
+            Observation::Indicated(_, MessageEvent::Replied(id)) => {
                 self.replied += u64::from(self.requested.discharge(id, moment));
             }
-            Fact::Indicated(_, Progress::Refused(id)) => {
+            Observation::Indicated(_, MessageEvent::Refused(id)) => {
                 self.requested.discharge(id, moment);
             }
-            Fact::Failed(node) | Fact::Excused(node) => self.requested.forgive(node),
-            Fact::Omitted(node) => self.requested.exempt(node),
-            Fact::Disrupted(until) => self.requested.suspend(moment, until),
-            Fact::Requested(..)
-            | Fact::Indicated(..)
-            | Fact::Recovered(_)
-            | Fact::Healed
-            | Fact::Away(_)
-            | Fact::Crashed(_) => (),
+            Observation::Byzantine(node) | Observation::Excluded(node) => {
+                self.requested.cancel_for_node(node)
+            }
+            Observation::Omitted(node) => self.requested.exempt(node),
+            Observation::Disrupted(until) => self.requested.suspend(moment, until),
+            Observation::Requested(..)
+            | Observation::Indicated(..)
+            | Observation::Recovered(_)
+            | Observation::Healed
+            | Observation::Away(_)
+            | Observation::Crashed(_) => (),
         }
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let failures = &self.failures;
         self.requested
             .retain(|_, owed| failures.is_correct(owed.node));
-        let held = Finding::held(self.replied, "request");
+        let held = CheckResult::held(self.replied, "request");
         self.requested
-            .settle(end, "request", held, |id, node, fate| {
-                let fate = fate.told("knew the reply", "has not known a reply");
+            .finish(end, "request", held, |id, node, fate| {
+                let fate = fate.describe("received the reply", "did not receive a reply");
                 format!("{id} was a request, and node {} {fate}", node.node.0)
             })
     }

@@ -1,34 +1,36 @@
-//! Exact counts: who groups a stream by key and counts has counted each record once.
-//!
-//! The count of a key is exact if it is at least the number of accepted records and at most the number of published ones. Whenever it is
-//! not exact, it must become so within the time limit, which restarts with each accepted record of that key. A takeover discards all
-//! earlier counts.
+//! The `exact_counts` property.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{
-    End, Fact, Fate, Finding, Moment, Obligations, Property, Violation,
+    CheckResult, Moment, ObligationStatus, Obligations, Observation, Property, RunEnd, Violation,
 };
 use sim_core::kernel::text::Text;
 
 use super::repeats::Repeats;
-use crate::messaging::port::{Demand, Messaging, Progress};
-use crate::messaging::{MessageId, QUEUES_MAX};
+use crate::messaging::port::{MessageEvent, Messaging, MessagingRequest};
+use crate::messaging::{MAX_QUEUES, MessageId};
 
-/// The checker. It has nothing to judge where nobody counts.
+/// Checks that a stream processor that counts records by key eventually counts each record exactly once.
+///
+/// The count of a key is the sum over all nodes, separately for each consumer group. It is exact if it is at least the
+/// number of accepted records and at most the number of published records. An inexact count must become exact within
+/// the time limit, which restarts with each accepted record of that key. A takeover discards all earlier counts.
+///
+/// The property is not exercised if no node reports a count.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct ExactCounts {
     repeats: Repeats,
-    /// The key that each producer was asked to publish last.
+    /// The key of each producer's latest publish request.
     asked: BTreeMap<NodeId, Text>,
-    /// Published, and not answered.
+    /// The key of each message that has been published but not accepted.
     published: BTreeMap<MessageId, Text>,
     keys: BTreeMap<Text, Counts>,
-    /// The groups that read the log, each of which counts all of it. None if there is but one.
+    /// The consumer groups, each of which counts the entire log. Empty if there is only one group.
     groups: BTreeSet<u8>,
-    /// Keys whose counts are wrong, and for which group.
+    /// The keys and groups whose counts are currently inexact.
     wrong: Obligations<(Text, u8)>,
     counted: bool,
 }
@@ -36,9 +38,10 @@ pub struct ExactCounts {
 #[derive(Clone, Debug, Default, Hash)]
 struct Counts {
     accepted: u64,
-    /// Published, and not accepted: the log may have them or not, for a copy of what was refused may have been taken.
+    /// The number of records that were published but not accepted. The log may contain them, because it may have stored
+    /// a duplicate of a rejected record.
     open: u64,
-    /// What each process has counted for a group.
+    /// The latest count of each consumer group and node.
     counted: BTreeMap<(u8, NodeId), u64>,
 }
 
@@ -56,7 +59,7 @@ impl Counts {
 }
 
 impl ExactCounts {
-    /// Something of a key has changed at this process.
+    /// Adds or discharges the obligations for `key` after one of its counts changed at `node`.
     fn compare(&mut self, key: &Text, node: NodeId, moment: Moment) {
         let alone = self.groups.is_empty().then_some(0);
         for group in self.groups.iter().copied().chain(alone) {
@@ -64,7 +67,7 @@ impl ExactCounts {
             if counts.is_none_or(|counts| counts.are_exact(group)) {
                 self.wrong.discharge(&name, moment);
             } else {
-                self.wrong.owe(name, moment, node, ());
+                self.wrong.add(name, moment, node, ());
             }
         }
     }
@@ -73,7 +76,7 @@ impl ExactCounts {
         if let Some(key) = self.published.remove(&id) {
             let counts = self.keys.entry(key.clone()).or_default();
             (counts.open, counts.accepted) = (counts.open - 1, counts.accepted + 1);
-            // The time that there is to count begins with the last record.
+            // Each accepted record restarts the deadline of its key.
             self.wrong.retain(|(wrong, _), _| *wrong != key);
             self.compare(&key, node, moment);
         }
@@ -81,34 +84,41 @@ impl ExactCounts {
 }
 
 impl Property<Messaging> for ExactCounts {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Messaging>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Messaging>,
+    ) -> Result<(), Violation> {
         self.repeats.see(moment, fact);
         match *fact {
-            Fact::Requested(node, Demand::Publish(publish) | Demand::Change(publish)) => {
+            Observation::Requested(
+                node,
+                MessagingRequest::Publish(publish) | MessagingRequest::Change(publish),
+            ) => {
                 self.asked.insert(node, publish.key.clone());
             }
-            Fact::Indicated(node, _) if self.repeats.has_failed(node) => (),
-            Fact::Indicated(node, said) => match said {
-                Progress::Published(id) => {
+            Observation::Indicated(node, _) if self.repeats.has_failed(node) => (),
+            Observation::Indicated(node, said) => match said {
+                MessageEvent::Published(id) => {
                     if let Some(key) = self.asked.remove(&node) {
                         self.keys.entry(key.clone()).or_default().open += 1;
                         self.compare(&key, node, moment);
                         self.published.insert(*id, key);
                     }
                 }
-                Progress::Accepted(id) => self.on_accepted(*id, node, moment),
-                Progress::Counted { .. } if self.repeats.is_replaced(node) => (),
-                Progress::Counted { key, count, group } => {
+                MessageEvent::Accepted(id) => self.on_accepted(*id, node, moment),
+                MessageEvent::Counted { .. } if self.repeats.is_replaced(node) => (),
+                MessageEvent::Counted { key, count, group } => {
                     self.counted = true;
                     let counts = self.keys.entry(key.clone()).or_default();
                     counts.counted.insert((*group, node), *count);
                     self.compare(key, node, moment);
                 }
-                Progress::Routed { queues, .. } => {
-                    let groups = queues.iter().filter_map(|it| it.checked_sub(QUEUES_MAX));
+                MessageEvent::Routed { queues, .. } => {
+                    let groups = queues.iter().filter_map(|it| it.checked_sub(MAX_QUEUES));
                     self.groups.extend(groups.filter(|group| *group > 0));
                 }
-                Progress::TookOver(_) if !self.repeats.is_replaced(node) => {
+                MessageEvent::TookOver(_) if !self.repeats.is_replaced(node) => {
                     for counts in self.keys.values_mut() {
                         counts.counted.clear();
                     }
@@ -118,29 +128,31 @@ impl Property<Messaging> for ExactCounts {
                 }
                 _ => (),
             },
-            Fact::Disrupted(until) => self.wrong.suspend(moment, until),
-            Fact::Failed(node) | Fact::Excused(node) => self.wrong.forgive(node),
-            Fact::Requested(..)
-            | Fact::Omitted(_)
-            | Fact::Recovered(_)
-            | Fact::Healed
-            | Fact::Away(_)
-            | Fact::Crashed(_) => (),
+            Observation::Disrupted(until) => self.wrong.suspend(moment, until),
+            Observation::Byzantine(node) | Observation::Excluded(node) => {
+                self.wrong.cancel_for_node(node)
+            }
+            Observation::Requested(..)
+            | Observation::Omitted(_)
+            | Observation::Recovered(_)
+            | Observation::Healed
+            | Observation::Away(_)
+            | Observation::Crashed(_) => (),
         }
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
         if !self.counted {
-            return Finding::NotExercised;
+            return CheckResult::NotExercised;
         }
         let counts = self
             .keys
             .values()
             .flat_map(|counts| counts.counted.values());
-        let held = Finding::held(counts.sum(), "record");
+        let held = CheckResult::held(counts.sum(), "record");
         self.wrong
-            .settle(end, "key", held, |(key, group), _, fate| {
+            .finish(end, "key", held, |(key, group), _, fate| {
                 let (sum, accepted) = self
                     .keys
                     .get(key)
@@ -150,7 +162,9 @@ impl Property<Messaging> for ExactCounts {
                     group => format!("of {key} for group {group}"),
                 };
                 match fate {
-                    Fate::Late(at) => format!("the count {whose} was right only at {at}ms"),
+                    ObligationStatus::Late(at) => {
+                        format!("the count {whose} was correct only at {at}ms")
+                    }
                     _ => format!("the count {whose} is {sum}, and there were {accepted} records"),
                 }
             })

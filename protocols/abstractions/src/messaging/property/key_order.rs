@@ -1,45 +1,52 @@
-//! Order by key: what is said of one thing is processed in the order in which it was said.
-//!
-//! The order spans all incarnations of a producer, and applies to each queue or consumer group separately.
+//! The `key_order` property.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 use sim_core::kernel::text::Text;
 
-use crate::messaging::port::{Messaging, Progress};
-use crate::messaging::{MessageId, Producing};
-use crate::seen::Seen;
+use crate::messaging::port::{MessageEvent, Messaging};
+use crate::messaging::{MessageId, ProducerId};
+use crate::seen::SeenSet;
 
-/// The checker. A message that is processed once more is none that is late.
+/// Checks that messages with the same producer and key are processed in the order in which they were published.
+///
+/// The order spans all incarnations of a producer, and applies to each queue or consumer group separately. Only the
+/// first processing of a message counts, so a duplicate is never out of order.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct KeyOrder {
     failures: FailurePattern,
-    /// When each message was published.
+    /// The moment at which each message was published.
     published: BTreeMap<MessageId, Moment>,
-    processed: Seen<Producing>,
-    /// The last message of each producer and key that was processed, in each queue: its names grow from one life to the next.
+    processed: SeenSet<ProducerId>,
+    /// The last processed message for each producer, queue and key. Message IDs increase across incarnations.
     last: BTreeMap<(NodeId, u8, Text), (MessageId, Moment)>,
     count: u64,
 }
 
 impl Property<Messaging> for KeyOrder {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Messaging>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Messaging>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         let (node, id, key) = match fact {
-            Fact::Indicated(
+            Observation::Indicated(
                 node,
-                Progress::Processed { id, key, .. } | Progress::Read { id, key, .. },
+                MessageEvent::Processed { id, key, .. } | MessageEvent::Read { id, key, .. },
             ) => (node, id, key),
-            Fact::Indicated(_, Progress::Published(id)) => {
+            Observation::Indicated(_, MessageEvent::Published(id)) => {
                 self.published.insert(*id, moment);
                 return Ok(());
             }
             _ => return Ok(()),
         };
-        if self.failures.has_failed(*node) || !self.processed.insert_from(id.producer, id.number) {
+        if self.failures.is_untrusted(*node) || !self.processed.insert_from(id.producer, id.seq) {
             return Ok(());
         }
         self.count += 1;
@@ -50,12 +57,12 @@ impl Property<Messaging> for KeyOrder {
         if *last > *id {
             let (node, last) = (*node, *last);
             let what = format!(
-                "node {} processed {id} after {last}, a later one of the same producer and key",
+                "node {} processed {id} after {last}, a later message with the same producer and key",
                 node.0
             );
             return Err(Violation {
-                before: Some(*since),
-                begun: self.published.get(&id.in_queue(0)).copied(),
+                conflicts_with: Some(*since),
+                origin: self.published.get(&id.in_queue(0)).copied(),
                 ..Violation::new(moment, &[node], what)
             });
         }
@@ -63,7 +70,7 @@ impl Property<Messaging> for KeyOrder {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.count, "message")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.count, "message")
     }
 }

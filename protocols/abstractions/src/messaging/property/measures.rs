@@ -1,24 +1,25 @@
-//! What can be measured of messages: how long messages take, and how often they are delivered.
+//! Metrics for processed messages: end-to-end latency, throughput, delivery attempts and dead letters.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
 
-use sim_core::kernel::distribution::Distribution;
+use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::property::{
-    End, Fact, Finding, Measure, Metric, Moment, Property, Quantity, Violation,
+    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
+    Violation,
 };
 use sim_core::kernel::time::SimTime;
 
 use super::repeats::Repeats;
 use crate::messaging::MessageId;
-use crate::messaging::port::{End as Ending, Messaging, Progress};
+use crate::messaging::port::{MessageEvent, Messaging, RemovalReason as Ending};
 
-/// The observer. It remembers messages that are under way.
+/// An observer that measures message processing. It stores the publish time of each message in flight.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Measures {
     repeats: Repeats,
     published: BTreeMap<MessageId, SimTime>,
-    latency: Distribution,
+    latency: Histogram,
     effects: u64,
     processed: u64,
     dead_letters: u64,
@@ -26,67 +27,78 @@ pub struct Measures {
 }
 
 impl Measures {
-    /// What it finds.
+    /// The metrics that this observer reports.
     pub const METRICS: &'static [Metric] = &[
-        Metric::times(
+        Metric::durations(
             "end_to_end_latency",
-            "time from the publishing of a message until it is processed",
+            "time from publishing a message until it is processed",
         ),
         Metric::number(
             "effects",
-            "how often a message was processed, replays and duplicates included",
+            "number of times that messages were processed, including replays and duplicates",
         ),
         Metric::number(
             "processed_per_second",
-            "messages that were processed, a second of virtual time",
+            "processed messages per second of virtual time",
         ),
         Metric::number(
             "deliveries_per_message",
-            "how often a message was tried that was processed or became a dead letter, on average",
+            "mean number of attempts per processed or dead-lettered message",
         ),
         Metric::number(
             "dead_letter_ratio",
-            "share of the dead letters among messages that were processed or became one",
+            "fraction of the processed or dead-lettered messages that were dead-lettered",
         ),
     ];
 }
 
 impl Property<Messaging> for Measures {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Messaging>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Messaging>,
+    ) -> Result<(), Violation> {
         self.repeats.see(moment, fact);
         match fact {
-            Fact::Indicated(node, _) if self.repeats.has_failed(*node) => (),
-            Fact::Indicated(_, Progress::Published(id)) => {
+            Observation::Indicated(node, _) if self.repeats.has_failed(*node) => (),
+            Observation::Indicated(_, MessageEvent::Published(id)) => {
                 self.published.insert(*id, moment.at);
             }
-            Fact::Indicated(_, Progress::Refused(id)) => {
+            Observation::Indicated(_, MessageEvent::Refused(id)) => {
                 self.published.remove(id);
             }
-            Fact::Indicated(_, Progress::Routed { id, queues }) => {
+            Observation::Indicated(_, MessageEvent::Routed { id, queues }) => {
                 if let Some(published) = self.published.remove(id) {
                     let copies = queues.iter().map(|queue| id.in_queue(*queue));
                     self.published.extend(copies.map(|copy| (copy, published)));
                 }
             }
-            Fact::Indicated(
+            Observation::Indicated(
                 node,
-                said @ (Progress::Processed { id, .. } | Progress::Read { id, .. }),
+                said @ (MessageEvent::Processed { id, .. } | MessageEvent::Read { id, .. }),
             ) => {
                 let is_news = !self.repeats.may_repeat(*node, moment);
                 self.effects += u64::from(is_news || self.published.contains_key(id));
-                // Once: the second time it is a duplicate, or a replay.
+                // Measure only the first processing. Later ones are duplicates or replays.
                 if let Some(published) = self.published.remove(id) {
                     self.latency.add(published, moment);
                     self.processed += 1;
                     self.deliveries += match said {
-                        Progress::Processed { attempt, .. } => u64::from(*attempt),
+                        MessageEvent::Processed { attempt, .. } => u64::from(*attempt),
                         _ => 1,
                     };
                 }
             }
-            Fact::Indicated(_, Progress::Ended { id, why, failures }) => {
+            Observation::Indicated(
+                _,
+                MessageEvent::Ended {
+                    id,
+                    reason,
+                    failures,
+                },
+            ) => {
                 let is_known = self.published.remove(id).is_some();
-                if is_known && *why == Ending::DeadLettered {
+                if is_known && *reason == Ending::DeadLettered {
                     self.dead_letters += 1;
                     self.deliveries += u64::from(*failures);
                 }
@@ -96,20 +108,23 @@ impl Property<Messaging> for Measures {
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
-        let ratio = |name, part, whole| Measure {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let ratio = |name, numerator, denominator| Measurement {
             name,
-            quantity: Quantity::Ratio { part, whole },
+            value: MeasuredValue::Ratio {
+                numerator,
+                denominator,
+            },
         };
-        let mut measures = vec![Measure {
+        let mut measures = vec![Measurement {
             name: "end_to_end_latency",
-            quantity: Quantity::Times(self.latency.clone()),
+            value: MeasuredValue::Durations(self.latency.clone()),
         }];
-        measures.push(Measure {
+        measures.push(Measurement {
             name: "effects",
-            quantity: Quantity::Count(self.effects),
+            value: MeasuredValue::Count(self.effects),
         });
-        measures.extend(Measure::per_second(
+        measures.extend(Measurement::per_second(
             "processed_per_second",
             self.processed,
             end,
@@ -119,6 +134,6 @@ impl Property<Messaging> for Measures {
             measures.push(ratio("deliveries_per_message", self.deliveries, tried));
             measures.push(ratio("dead_letter_ratio", self.dead_letters, tried));
         }
-        Finding::Measured(measures)
+        CheckResult::Measured(measures)
     }
 }

@@ -1,11 +1,12 @@
-//! What messaging promises, and who checks it.
+//! Messaging properties and their checkers.
 //!
-//! Checkers tell messages apart by their names. They ignore what failed processes say.
+//! Checkers identify messages by their IDs. They ignore indications from Byzantine and excluded nodes.
 //!
 //! The checkers assume a well-formed history: a producer reports `Published` once, before any other event of that message, and `Announced`
 //! before the change is committed or its event is processed. A rejected message is not accepted later.
 //!
-//! An obligation lapses when the producer of its message, or the broker that started its replay, becomes Byzantine.
+//! An obligation is canceled when the producer of its message, or the broker that started its replay, becomes
+//! Byzantine.
 
 mod acceptance;
 mod change_and_event;
@@ -26,7 +27,7 @@ mod tests;
 
 use alloc::boxed::Box;
 
-use sim_core::kernel::property::{About, Kind, Property};
+use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
 
 use super::port::Messaging;
 pub use acceptance::Acceptance;
@@ -43,71 +44,72 @@ pub use no_leaked_field::NoLeakedField;
 pub use no_lost_message::NoLostMessage;
 pub use partition_order::PartitionOrder;
 
-/// The properties that can be asked of a queue or a log.
-pub const ASKABLE: &[About] = &[
-    About::new(
+/// The properties that a scenario can assert for a queue or a log.
+pub const ASKABLE: &[PropertyInfo] = &[
+    PropertyInfo::new(
         "no_lost_message",
-        Kind::Liveness,
-        "Every message that was accepted is eventually processed, from each queue that it went to, or the broker says what became of it: expired, dropped, dead letter.",
+        PropertyKind::Liveness,
+        "Every accepted message is eventually processed from each queue that it was routed to, or the broker \
+            reports it as expired, dropped or dead-lettered.",
     ),
-    About::new(
+    PropertyInfo::new(
         "no_duplicate_effect",
-        Kind::Safety,
-        "No message is processed twice from one queue; what a consumer says again in the instant of its recovery is its inbox, and does not count.",
+        PropertyKind::Safety,
+        "No message is processed twice from one queue. Repeating an inbox entry at recovery does not count.",
     ),
-    About::new(
+    PropertyInfo::new(
         "key_order",
-        Kind::Safety,
+        PropertyKind::Safety,
         "Messages of one producer with the same key are processed in the order in which they were published.",
     ),
-    About::new(
+    PropertyInfo::new(
         "partition_order",
-        Kind::Safety,
-        "Messages of a queue, or records of a partition of a log, are processed in the order in which they stand there, whoever has published them.",
+        PropertyKind::Safety,
+        "The messages of a queue, or the records of a partition, are processed in their stored order, regardless of the producer.",
     ),
-    About::new(
+    PropertyInfo::new(
         "every_publish_answered",
-        Kind::Liveness,
-        "Every message that a correct producer publishes is eventually accepted or refused.",
+        PropertyKind::Liveness,
+        "Every message that a correct producer publishes is eventually accepted or rejected.",
     ),
-    About::new(
+    PropertyInfo::new(
         "every_reply_received",
-        Kind::Liveness,
-        "Every request of a producer that is not down for good is eventually replied to, and the producer knows to which request the reply belongs.",
+        PropertyKind::Liveness,
+        "Every request of a producer that does not crash permanently eventually gets a reply that the producer can correlate.",
     ),
-    About::new(
+    PropertyInfo::new(
         "no_lost_event",
-        Kind::Liveness,
-        "If a producer has committed a change, the event that tells of it is eventually processed.",
+        PropertyKind::Liveness,
+        "If a producer commits a state change, its event is eventually processed.",
     ),
-    About::new(
+    PropertyInfo::new(
         "no_ghost_event",
-        Kind::Liveness,
-        "If an event is processed, the change that it tells of is eventually committed.",
+        PropertyKind::Liveness,
+        "If an event is processed, its state change is eventually committed.",
     ),
-    About::new(
+    PropertyInfo::new(
         "no_early_event",
-        Kind::Safety,
-        "When an event is processed, the change that it tells of has been committed.",
+        PropertyKind::Safety,
+        "An event is processed only after its state change has been committed.",
     ),
-    About::new(
+    PropertyInfo::new(
         "no_leaked_field",
-        Kind::Safety,
-        "No consumer gets a message with a field that its queue has no right to know (`may_know`).",
+        PropertyKind::Safety,
+        "No consumer receives a field that its queue is not permitted to see (`may_know`).",
     ),
-    About::new(
+    PropertyInfo::new(
         "every_record_replayed",
-        Kind::Liveness,
+        PropertyKind::Liveness,
         "When a log is replayed from its beginning, every record that was accepted and not deleted is eventually processed again.",
     ),
-    About::new(
+    PropertyInfo::new(
         "exact_counts",
-        Kind::Liveness,
-        "Once no more records of a key come, its counts eventually add up to the number of records that were accepted.",
+        PropertyKind::Liveness,
+        "Once no more records with a key arrive, its counts eventually add up to the number of accepted records.",
     ),
 ];
 
-/// The checker of the property `name`, if there is one.
+/// Returns the checker for the property `name`, or `None` if the name is unknown.
 #[must_use]
 pub fn checker(name: &str) -> Option<Box<dyn Property<Messaging>>> {
     Some(match name {

@@ -1,50 +1,59 @@
-//! No early event: whoever hears of a change can look at it.
+//! The `no_early_event` property.
 
 use alloc::format;
 
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 
-use crate::messaging::port::{Messaging, Progress};
-use crate::messaging::{MessageId, Producing};
-use crate::seen::Seen;
+use crate::messaging::port::{MessageEvent, Messaging};
+use crate::messaging::{MessageId, ProducerId};
+use crate::seen::SeenSet;
 
-/// The checker.
+/// Checks that an event is processed only after its producer has committed the state change that it announces. A
+/// consumer that receives the event can therefore read the change.
+///
+/// Events from Byzantine producers are ignored.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct NoEarlyEvent {
     failures: FailurePattern,
-    /// Events that tell of a change.
-    telling: Seen<Producing>,
-    committed: Seen<Producing>,
+    /// The events that announce a state change.
+    telling: SeenSet<ProducerId>,
+    committed: SeenSet<ProducerId>,
     heard: u64,
 }
 
 impl Property<Messaging> for NoEarlyEvent {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Messaging>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
-        let Fact::Indicated(node, said) = *fact else {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Messaging>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
+        let Observation::Indicated(node, said) = *fact else {
             return Ok(());
         };
-        // Copies in several queues are of one event.
-        let name = |id: &MessageId| (id.in_queue(0).producer, id.number);
+        // Copies in different queues belong to the same event.
+        let name = |id: &MessageId| (id.in_queue(0).producer, id.seq);
         match said {
-            _ if self.failures.has_failed(node) => (),
-            Progress::Announced(id) => {
+            _ if self.failures.is_untrusted(node) => (),
+            MessageEvent::Announced(id) => {
                 let (producer, number) = name(id);
                 self.telling.insert_from(producer, number);
             }
-            Progress::Committed(id) => {
+            MessageEvent::Committed(id) => {
                 let (producer, number) = name(id);
                 self.committed.insert_from(producer, number);
             }
-            Progress::Processed { id, .. } | Progress::Read { id, .. }
-                if self.telling.contains_from(name(id).0, id.number)
-                    && !self.failures.has_failed(id.producer.node) =>
+            MessageEvent::Processed { id, .. } | MessageEvent::Read { id, .. }
+                if self.telling.contains_from(name(id).0, id.seq)
+                    && !self.failures.is_untrusted(id.producer.node) =>
             {
                 self.heard += 1;
-                if !self.committed.contains_from(name(id).0, id.number) {
+                if !self.committed.contains_from(name(id).0, id.seq) {
                     let producer = id.producer.node;
                     let what = format!(
-                        "node {} processed {id}, and node {} had not made the change that it tells of",
+                        "node {} processed {id} before node {} had committed its state change",
                         node.0, producer.0
                     );
                     return Err(Violation::new(moment, &[node, producer], what));
@@ -55,7 +64,7 @@ impl Property<Messaging> for NoEarlyEvent {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.heard, "event")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.heard, "event")
     }
 }

@@ -1,12 +1,16 @@
-//! No leaked field: no consumer learns what is not for it.
+//! The `no_leaked_field` property.
 
 use alloc::format;
 
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 
-use crate::messaging::port::{Messaging, Progress};
+use crate::messaging::port::{MessageEvent, Messaging};
 
-/// The checker. It has nothing to judge where all may know everything.
+/// Checks that no consumer receives a field that it is not authorized to read.
+///
+/// The property is not exercised if no consumer has restricted access.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct NoLeakedField {
     failures: FailurePattern,
@@ -14,12 +18,16 @@ pub struct NoLeakedField {
 }
 
 impl Property<Messaging> for NoLeakedField {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Messaging>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
-        let Fact::Indicated(node, Progress::Learned { id, forbidden }) = *fact else {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Messaging>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
+        let Observation::Indicated(node, MessageEvent::Learned { id, forbidden }) = *fact else {
             return Ok(());
         };
-        if self.failures.has_failed(node) {
+        if self.failures.is_untrusted(node) {
             return Ok(());
         }
         self.learned += 1;
@@ -27,13 +35,13 @@ impl Property<Messaging> for NoLeakedField {
             return Ok(());
         };
         let what = format!(
-            "node {} has learned {field} from {id}, and has no right to know it",
+            "node {} received the field {field} in {id}, which it is not permitted to see",
             node.0
         );
         Err(Violation::new(moment, &[node, id.producer.node], what))
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.learned, "message")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.learned, "message")
     }
 }

@@ -1,50 +1,51 @@
-//! No lost message: every message that a producer reports as accepted is eventually processed, expired, dropped or dead-lettered.
-//!
-//! The obligation outlasts a crash of the producer. Deleting or compacting a record of a log does not discharge it.
+//! The `no_lost_message` property.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::vec::Vec;
 
 use sim_core::kernel::property::{
-    End, Fact, FailurePattern, Finding, Moment, Obligations, Property, Violation,
+    CheckResult, FailurePattern, Moment, Obligations, Observation, Property, RunEnd, Violation,
 };
 
 use crate::messaging::MessageId;
-use crate::messaging::Producing;
-use crate::messaging::port::{End as Ending, Messaging, Progress};
-use crate::seen::Seen;
+use crate::messaging::ProducerId;
+use crate::messaging::port::{MessageEvent, Messaging, RemovalReason as Ending};
+use crate::seen::SeenSet;
 
-/// The checker.
+/// Checks that every message that a producer reports as accepted is eventually processed, expired, dropped or
+/// dead-lettered, in each queue to which it was routed.
+///
+/// The obligation survives a crash of the producer. Deleting or compacting a log record does not discharge it.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct NoLostMessage {
     failures: FailurePattern,
-    /// Published, neither accepted nor done: the message, and the number of the queue in which this copy of it is.
+    /// The copies that are published but neither accepted nor completed, by message ID and queue number.
     published: BTreeSet<(MessageId, u8)>,
-    /// Accepted, and not done.
+    /// The copies that are accepted but not completed.
     accepted: Obligations<MessageId>,
-    /// The numbers of the queues that messages went to.
+    /// The numbers of all queues to which messages have been routed.
     queues: BTreeSet<u8>,
     /// Copies that a consumer has processed. An inbox silently drops a second arrival in the same queue.
-    processed: Seen<Producing>,
+    processed: SeenSet<ProducerId>,
     /// The queues to which each dead-lettered copy moved.
     moved: BTreeMap<MessageId, Vec<u8>>,
     done: u64,
 }
 
 impl NoLostMessage {
-    /// It is in these queues now, and each of them owes it, if anybody has to answer for it. What is said of a copy is where that went;
-    /// what is said of the message itself holds for all its copies.
+    /// Moves the obligations of a message to `queues`. If `id` identifies a copy, only that copy moves. Otherwise,
+    /// `queues` replaces all copies of the message.
     fn on_route(&mut self, id: MessageId, queues: &[u8], moment: Moment) {
         self.queues.extend(queues);
         let from: Vec<u8> = match id.producer.queue {
             0 => self.queues.iter().copied().chain([0]).collect(),
             queue => Vec::from([queue]),
         };
-        // A deposed leader may say again where a message goes. A copy that is done since is not owed anew.
+        // A deposed leader may repeat a routing event. Do not reopen a copy that has been completed since.
         let mut is_open = |queue: u8| {
             let id = id.in_queue(queue);
-            self.published.contains(&copy(id)) || self.accepted.note(&id).is_some()
+            self.published.contains(&copy(id)) || self.accepted.data_mut(&id).is_some()
         };
         let moves = |queue: &u8| {
             is_open(*queue) && (*queue == id.producer.queue || !queues.contains(queue))
@@ -67,27 +68,28 @@ impl NoLostMessage {
         let mut is_pending = false;
         for queue in queues {
             let id = id.in_queue(*queue);
-            if self.processed.contains_from(id.producer, id.number) {
+            if self.processed.contains_from(id.producer, id.seq) {
                 continue;
             }
             is_pending = true;
             if let Some(since) = accepted_since {
-                self.accepted.owe(id, since, id.producer.node, ());
+                self.accepted.add(id, since, id.producer.node, ());
             } else if was_published {
                 self.published.insert(copy(id));
             }
         }
-        // The message has reached its end, which may have been too late.
+        // Every destination has already processed the message. Discharge the obligation so that its deadline is still
+        // checked.
         if let Some(since) = accepted_since.filter(|_| !is_pending) {
-            self.accepted.owe(id, since, id.producer.node, ());
+            self.accepted.add(id, since, id.producer.node, ());
             self.accepted.discharge(&id, moment);
         }
     }
 
-    /// Marks a copy as done, and returns whether it was pending.
+    /// Marks a copy as completed, and returns whether it was pending.
     ///
-    /// After a failover, the deposed broker may report moving a copy that the new broker still
-    /// delivers from its original queue. The copies that it moved to are then done too.
+    /// After a failover, the deposed broker may report moving a copy that the new broker still delivers from its
+    /// original queue. Completing that copy also completes the copies in the destination queues.
     fn complete(&mut self, id: MessageId, moment: Moment) -> bool {
         if self.published.remove(&copy(id)) | self.accepted.discharge(&id, moment) {
             return true;
@@ -99,7 +101,7 @@ impl NoLostMessage {
         was_pending
     }
 
-    /// Takes out all copies of a message that was published.
+    /// Removes all copies of a message from `published` and returns their IDs.
     fn answer(&mut self, id: MessageId) -> Vec<MessageId> {
         let mut copies = Vec::new();
         while let Some(copy) = self
@@ -120,67 +122,71 @@ const fn copy(id: MessageId) -> (MessageId, u8) {
 }
 
 impl Property<Messaging> for NoLostMessage {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Messaging>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Messaging>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match *fact {
-            Fact::Indicated(node, _) if self.failures.has_failed(node) => (),
-            Fact::Indicated(node, said) => match said {
-                Progress::Published(id) => {
+            Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
+            Observation::Indicated(node, said) => match said {
+                MessageEvent::Published(id) => {
                     self.published.insert(copy(*id));
                 }
-                // It may have been processed before its producer hears of it.
-                Progress::Accepted(id) => {
+                // A copy can be processed before the producer receives the confirmation. It then needs no obligation.
+                MessageEvent::Accepted(id) => {
                     for copy in self.answer(*id) {
-                        self.accepted.owe(copy, moment, node, ());
+                        self.accepted.add(copy, moment, node, ());
                     }
                 }
-                Progress::Refused(id) => {
+                MessageEvent::Refused(id) => {
                     self.answer(*id);
                 }
-                Progress::Routed { id, queues } => self.on_route(*id, queues, moment),
-                // A log deletes what is old, and does not ask who has read it.
-                Progress::Ended {
-                    why: Ending::Deleted | Ending::Replaced,
+                MessageEvent::Routed { id, queues } => self.on_route(*id, queues, moment),
+                // A log deletes old records even if they are unread, so a deletion does not discharge the obligation.
+                MessageEvent::Ended {
+                    reason: Ending::Deleted | Ending::Replaced,
                     ..
                 } => (),
-                Progress::Processed { id, .. }
-                | Progress::Read { id, .. }
-                | Progress::Ended { id, .. } => {
+                MessageEvent::Processed { id, .. }
+                | MessageEvent::Read { id, .. }
+                | MessageEvent::Ended { id, .. } => {
                     self.done += u64::from(self.complete(*id, moment));
-                    if !matches!(said, Progress::Ended { .. }) {
-                        self.processed.insert_from(id.producer, id.number);
+                    if !matches!(said, MessageEvent::Ended { .. }) {
+                        self.processed.insert_from(id.producer, id.seq);
                     }
                 }
-                Progress::Replayed(_)
-                | Progress::Announced(_)
-                | Progress::Committed(_)
-                | Progress::Requested(_)
-                | Progress::Replied(_)
-                | Progress::Counted { .. }
-                | Progress::Learned { .. }
-                | Progress::TookOver(_) => (),
+                MessageEvent::Replayed(_)
+                | MessageEvent::Announced(_)
+                | MessageEvent::Committed(_)
+                | MessageEvent::Requested(_)
+                | MessageEvent::Replied(_)
+                | MessageEvent::Counted { .. }
+                | MessageEvent::Learned { .. }
+                | MessageEvent::TookOver(_) => (),
             },
-            Fact::Failed(node) | Fact::Excused(node) => {
+            Observation::Byzantine(node) | Observation::Excluded(node) => {
                 self.published.retain(|(id, _)| id.producer.node != node);
-                self.accepted.forgive(node);
+                self.accepted.cancel_for_node(node);
             }
-            Fact::Disrupted(until) => self.accepted.suspend(moment, until),
-            // Who crashes may publish in its next life what is in its outbox.
-            Fact::Omitted(_)
-            | Fact::Recovered(_)
-            | Fact::Healed
-            | Fact::Away(_)
-            | Fact::Crashed(_)
-            | Fact::Requested(..) => (),
+            Observation::Disrupted(until) => self.accepted.suspend(moment, until),
+            // A crash cancels nothing: after a restart, the producer can publish the messages in its outbox.
+            Observation::Omitted(_)
+            | Observation::Recovered(_)
+            | Observation::Healed
+            | Observation::Away(_)
+            | Observation::Crashed(_)
+            | Observation::Requested(..) => (),
         }
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
-        let held = Finding::held(self.done, "message");
-        self.accepted.settle(end, "message", held, |id, _, fate| {
-            let fate = fate.told("what became of it was known", "nobody has processed it");
-            format!("{id} was accepted, and {fate}")
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let held = CheckResult::held(self.done, "message");
+        self.accepted.finish(end, "message", held, |id, _, fate| {
+            let fate = fate.describe("was settled", "was not processed");
+            format!("{id} was accepted and {fate}")
         })
     }
 }

@@ -1,61 +1,77 @@
-//! Order by partition, or by queue: what stands there is processed in this order.
+//! The `partition_order` property.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
 
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 
-use crate::messaging::port::{Messaging, Progress};
-use crate::messaging::{MessageId, Producing};
-use crate::seen::Seen;
+use crate::messaging::port::{MessageEvent, Messaging};
+use crate::messaging::{MessageId, ProducerId};
+use crate::seen::SeenSet;
 
-/// The checker. A record that is processed once more is none that is late, nor is one that stands where another was: the log has lost that.
+/// Checks that the records of a partition, or the messages of a queue, are processed in order of increasing offset.
+/// Each consumer group is checked separately.
+///
+/// Only the first processing of a record counts. A record that reuses an already processed offset is not out of order
+/// either: it shows that the log lost the earlier record.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct PartitionOrder {
     failures: FailurePattern,
-    processed: Seen<Producing>,
+    processed: SeenSet<ProducerId>,
     /// The offsets that each group has processed in each partition.
-    offsets: Seen<(u8, u32)>,
-    /// The last record that each group has processed of each partition: its offset, its name, and when.
+    offsets: SeenSet<(u8, u32)>,
+    /// The offset, ID and moment of the last record that each group processed in each partition.
     last: BTreeMap<(u8, u32), (u64, MessageId, Moment)>,
     count: u64,
 }
 
 impl Property<Messaging> for PartitionOrder {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Messaging>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
-        let (node, id, partition, place) = match fact {
-            Fact::Indicated(node, Progress::Read { id, at, .. }) => {
-                (node, id, at.partition, at.offset)
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Messaging>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
+        let (node, id, partition, queue_position) = match fact {
+            Observation::Indicated(node, MessageEvent::Read { id, position, .. }) => {
+                (node, id, position.partition, position.offset)
             }
-            Fact::Indicated(node, Progress::Processed { id, place, .. }) => (node, id, 0, *place),
+            Observation::Indicated(
+                node,
+                MessageEvent::Processed {
+                    id, queue_position, ..
+                },
+            ) => (node, id, 0, *queue_position),
             _ => return Ok(()),
         };
-        if self.failures.has_failed(*node) || !self.processed.insert_from(id.producer, id.number) {
+        if self.failures.is_untrusted(*node) || !self.processed.insert_from(id.producer, id.seq) {
             return Ok(());
         }
         self.count += 1;
         let reader = (id.producer.queue, partition);
-        let offset = u32::try_from(place).unwrap_or(u32::MAX);
+        let offset = u32::try_from(queue_position).unwrap_or(u32::MAX);
         let is_new = self.offsets.insert_from(reader, offset);
-        let last = self.last.insert(reader, (place, *id, moment));
-        let Some((behind, last, since)) = last.filter(|last| is_new && last.0 > place) else {
+        let last = self.last.insert(reader, (queue_position, *id, moment));
+        let Some((behind, last, since)) = last.filter(|last| is_new && last.0 > queue_position)
+        else {
             return Ok(());
         };
         let what = format!(
-            "node {} processed {id}, which stands at {place}, after {last}, which stands behind it at {behind}",
+            "node {} processed {id} (offset {queue_position}) after {last} (offset {behind})",
             node.0
         );
         Err(Violation {
-            before: Some(since),
+            conflicts_with: Some(since),
             ..Violation::new(moment, &[*node], what)
         })
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
         match self.count {
-            0 => Finding::NotExercised,
-            count => Finding::held(count, "record"),
+            0 => CheckResult::NotExercised,
+            count => CheckResult::held(count, "record"),
         }
     }
 }

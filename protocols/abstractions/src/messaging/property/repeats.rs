@@ -1,26 +1,28 @@
-//! Who says again what was said: it finds on its disk that something is done, and cannot know whether anybody has heard of it.
+//! Detects when a node may repeat an indication. A node that finds a result on disk cannot know whether that result was
+//! already reported.
 
 use alloc::collections::BTreeSet;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{Fact, FailurePattern, Moment};
+use sim_core::kernel::property::{FailurePattern, Moment, Observation};
 
-use crate::messaging::port::{Messaging, Progress};
+use crate::messaging::port::{MessageEvent, Messaging};
 
-/// Who recovers, or takes over from another, and when.
+/// A record of the recoveries and takeovers in a run.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Repeats {
     failures: FailurePattern,
-    /// Who answers for the results in a log, since when, and the number with which it took over.
+    /// The epoch, node and moment of the takeover with the highest epoch. That node is responsible for the results in
+    /// the log.
     last: Option<(u32, NodeId, Moment)>,
-    /// Who did so before.
+    /// The nodes that have been replaced by a takeover with a higher epoch.
     replaced: BTreeSet<NodeId>,
 }
 
 impl Repeats {
-    pub(super) fn see(&mut self, moment: Moment, fact: &Fact<'_, Messaging>) {
-        self.failures.see(moment, fact);
-        if let Fact::Indicated(node, Progress::TookOver(number)) = *fact {
+    pub(super) fn see(&mut self, moment: Moment, fact: &Observation<'_, Messaging>) {
+        self.failures.observe(moment, fact);
+        if let Observation::Indicated(node, MessageEvent::TookOver(number)) = *fact {
             let (old, new) = match self.last {
                 Some(last) if last.0 > *number => (Some(node), last),
                 last => (last.map(|last| last.1), (*number, node, moment)),
@@ -31,21 +33,22 @@ impl Repeats {
         }
     }
 
-    /// Is this process Byzantine, so that nothing is to be believed that it says?
+    /// Returns whether the node is Byzantine or excluded, so that its indications must be ignored.
     pub(super) fn has_failed(&self, node: NodeId) -> bool {
-        self.failures.has_failed(node)
+        self.failures.is_untrusted(node)
     }
 
-    /// Has another taken over from this process? It may not have heard of that.
+    /// Returns whether another node has taken over from this node. The replaced node may be unaware of the takeover.
     pub(super) fn is_replaced(&self, node: NodeId) -> bool {
         self.replaced.contains(&node)
     }
 
-    /// May what this process says now have been said before?
+    /// Returns whether an indication from this node at `now` may repeat an earlier one. This is the case if the node
+    /// recovers or takes over at this instant, or if it has been replaced.
     pub(super) fn may_repeat(&self, node: NodeId, now: Moment) -> bool {
         let takes_over =
             |(_, last, since): &(u32, NodeId, Moment)| *last == node && since.at == now.at;
-        self.failures.recovery(node, now).is_some()
+        self.failures.recovery_at(node, now).is_some()
             || self.is_replaced(node)
             || self.last.as_ref().is_some_and(takes_over)
     }

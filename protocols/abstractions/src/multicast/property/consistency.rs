@@ -1,16 +1,4 @@
-//! Consistency: no two correct processes deliver different messages for one cast (BCB4).
-//!
-//! Cachin, Guerraoui and Rodrigues give every cast an instance of its own. The port has no names for instances, so this
-//! checker counts: the correct processes together never deliver more different payloads from an origin than it has cast
-//! by then, or than one. If for every cast they all deliver the same message, there are at most as many payloads as casts;
-//! so what this calls a violation is one. The reverse does not hold: an origin that lies about one cast and whose next
-//! cast repeats the lie goes undetected. A cast is a request at the origin, even if the origin is Byzantine: it may send
-//! other messages than it was asked to, but one that begins casts of its own accord is taken to lie about those asked for.
-//!
-//! Who crashes later is correct until then: without the crash the same run could have gone on, and would have been just
-//! as inconsistent. Who fails, fails from the beginning: what it delivered before it failed counts for nothing either.
-//!
-//! The property is checked on every prefix of the run, so a later fault does not undo a violation.
+//! The `consistency` property (BCB4).
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -18,14 +6,30 @@ use alloc::vec;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 use sim_core::kernel::summary::summary;
 
 use super::Port;
 use super::message_table::DeliveryCounts;
 use crate::multicast::port::Deliver;
 
-/// The checker.
+/// Checks that no two correct processes deliver different messages for the same broadcast.
+///
+/// Cachin, Guerraoui and Rodrigues use a separate instance for each broadcast. The port has no instance IDs, so this
+/// checker counts instead. The number of distinct payloads that correct processes deliver from a sender must not exceed
+/// the number of its broadcasts so far, or 1 if it has not broadcast.
+///
+/// The check is sound: a consistent run has at most one payload per broadcast. It is not complete: it misses a sender
+/// that equivocates in one broadcast and uses one of the conflicting payloads for the next.
+///
+/// A broadcast is a request at the sender, even if the sender is Byzantine. Such a sender may substitute other
+/// payloads, but if it starts unrequested broadcasts, they count as equivocation in the requested ones.
+///
+/// A process counts as correct until it crashes, because the run could have continued without the crash and would have
+/// been equally inconsistent. When a process becomes Byzantine, its earlier deliveries are discarded. The property is
+/// checked on every prefix of the run, so a later fault does not undo a violation.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Consistency<P> {
     nodes: u32,
@@ -34,11 +38,11 @@ pub(super) struct Consistency<P> {
     deliveries: u64,
 }
 
-/// What came from one origin.
+/// The broadcast count and the delivered payloads of one sender.
 #[derive(Clone, Debug, Hash)]
 struct OriginRecord<P> {
     casts: usize,
-    /// Each payload, with those who delivered it: a bit a process.
+    /// The processes that delivered each payload, stored as one bit per process.
     delivered: BTreeMap<P, DeliveryCounts>,
 }
 
@@ -63,11 +67,15 @@ impl<P> Default for OriginRecord<P> {
 }
 
 impl<P: Payload> Property<Port<P>> for Consistency<P> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Port<P>>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Port<P>>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match *fact {
-            Fact::Requested(node, _) => self.origins.entry(node).or_default().casts += 1,
-            Fact::Failed(node) => {
+            Observation::Requested(node, _) => self.origins.entry(node).or_default().casts += 1,
+            Observation::Byzantine(node) => {
                 for record in self.origins.values_mut() {
                     record.delivered.retain(|_, counts| {
                         counts.forget(node);
@@ -75,7 +83,7 @@ impl<P: Payload> Property<Port<P>> for Consistency<P> {
                     });
                 }
             }
-            Fact::Indicated(node, Deliver { origin, payload })
+            Observation::Indicated(node, Deliver { origin, payload })
                 if self.failures.is_correct(node) =>
             {
                 self.deliveries += 1;
@@ -95,13 +103,13 @@ impl<P: Payload> Property<Port<P>> for Consistency<P> {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.deliveries, "delivery")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.deliveries, "delivery")
     }
 }
 
 impl<P: Payload> OriginRecord<P> {
-    /// What to say of `node`, which delivered one payload too many.
+    /// Builds the violation for `node`, which delivered one distinct payload too many.
     fn contradiction(
         &self,
         moment: Moment,
@@ -127,9 +135,9 @@ impl<P: Payload> OriginRecord<P> {
             }
         }
         let casts = match self.casts {
-            0 => ", which cast nothing",
-            1 => ", which cast once",
-            _ => ", which cast fewer messages than that",
+            0 => ", which broadcast nothing",
+            1 => ", which broadcast once",
+            _ => ", which broadcast fewer messages than that",
         };
         what.push_str(casts);
         Violation::new(moment, &nodes, what)

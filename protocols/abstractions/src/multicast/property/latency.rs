@@ -1,53 +1,54 @@
-//! How long deliveries take: a figure of one run, which promises nothing.
+//! The `delivery_latency` metric.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use sim_core::kernel::distribution::Distribution;
+use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Guarantee, Payload};
 use sim_core::kernel::property::{
-    End, Fact, Finding, Measure, Metric, Moment, Property, Quantity, Violation,
+    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
+    Violation,
 };
 use sim_core::kernel::time::SimTime;
 
 use super::message_table::MessageTable;
-use crate::multicast::port::{Cast, Deliver, Multicast};
+use crate::multicast::port::{Broadcast, Deliver, Multicast};
 
-/// Measures the time from each cast to its delivery at each other process: the `delivery_latency`.
+/// An observer that measures the time from each broadcast to its delivery at each other process.
 ///
-/// What counts is the first delivery of a message at a process that has not failed so far, whatever becomes of it later.
-/// What was never delivered has no latency: the `delivery_ratio` tells of it. Of messages that look alike the first
-/// delivery at a process is taken for that of the first, and so on.
+/// Only the first delivery of a message at a process counts, and only if neither that process nor the sender is
+/// Byzantine at that time. Later faults do not matter. Undelivered messages have no latency and lower `delivery_ratio`
+/// instead. For identical messages, the k-th delivery at a process is matched to the k-th broadcast.
 ///
-/// A message is forgotten when everybody has delivered it; until then it costs a bit a process.
+/// A message takes one bit per process, and is discarded once every process has delivered it.
 #[derive(Clone, Debug, Hash)]
 pub struct Latency<P> {
     table: MessageTable<P>,
-    /// Of messages that look alike: when all but the last were cast.
+    /// For identical messages, the times of all broadcasts except the last.
     earlier: BTreeMap<(NodeId, P), Vec<SimTime>>,
-    times: Distribution,
+    times: Histogram,
 }
 
 impl<P: Payload> Latency<P> {
-    /// What it measures.
-    pub const METRICS: &'static [Metric] = &[Metric::times(
+    /// The metrics that this observer reports.
+    pub const METRICS: &'static [Metric] = &[Metric::durations(
         "delivery_latency",
-        "time from a cast to its delivery at each other correct node, of all that was delivered",
+        "time from a broadcast to its delivery at each other correct node",
     )];
 
-    /// For a group of `nodes`.
+    /// Creates an observer for a group of `nodes` processes.
     #[must_use]
     pub fn new(nodes: u32) -> Self {
         Latency {
             table: MessageTable::new(nodes),
             earlier: BTreeMap::new(),
-            times: Distribution::default(),
+            times: Histogram::default(),
         }
     }
 
-    /// A message is about to be cast: if it was before, that is not the last time any more.
+    /// Saves the time of the previous identical broadcast, if any, before a new broadcast overwrites it.
     fn keep_earlier(&mut self, node: NodeId, payload: &P) {
         let key = (node, payload.clone());
         let last = self.table.records.get(&key).and_then(|record| record.cast);
@@ -58,15 +59,19 @@ impl<P: Payload> Latency<P> {
 }
 
 impl<P: Payload, G: Guarantee> Property<Multicast<P, G>> for Latency<P> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Multicast<P, G>>) -> Result<(), Violation> {
-        if let Fact::Requested(node, Cast(payload)) = fact {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Multicast<P, G>>,
+    ) -> Result<(), Violation> {
+        if let Observation::Requested(node, Broadcast(payload)) = fact {
             self.keep_earlier(*node, payload);
         }
         let Some((record, times)) = self.table.see(moment, fact) else {
             return Ok(());
         };
         let (casts, last, delivered) = (record.casts, record.cast, record.delivered);
-        let Fact::Indicated(node, Deliver { origin, payload }) = fact else {
+        let Observation::Indicated(node, Deliver { origin, payload }) = fact else {
             return Ok(());
         };
         let key = (*origin, payload.clone());
@@ -78,11 +83,12 @@ impl<P: Payload, G: Guarantee> Property<Multicast<P, G>> for Latency<P> {
         };
         if let Some(cast) = cast
             && node != origin
-            && !self.table.failures.has_failed(*origin)
+            && !self.table.failures.is_untrusted(*origin)
         {
             self.times.add(cast, moment);
         }
-        // All have it; or nobody cast it, or all had it before.
+        // Discard the record if every process has delivered the message. This includes late duplicates and messages
+        // that were never broadcast.
         if delivered >= u64::from(casts) * u64::from(self.table.nodes) {
             self.table.records.remove(&key);
             self.earlier.remove(&key);
@@ -90,17 +96,17 @@ impl<P: Payload, G: Guarantee> Property<Multicast<P, G>> for Latency<P> {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::Measured(vec![Measure {
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::Measured(vec![Measurement {
             name: "delivery_latency",
-            quantity: Quantity::Times(self.times.clone()),
+            value: MeasuredValue::Durations(self.times.clone()),
         }])
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use sim_core::kernel::time::Span;
+    use sim_core::kernel::time::SimDuration;
 
     use super::super::harness::Harness;
     use super::*;
@@ -114,14 +120,14 @@ mod tests {
 
     impl Harness<Latency<u32>> {
         fn at(&mut self, ms: u64) -> &mut Self {
-            self.at = SimTime::ZERO.after(Span::from_millis(ms));
+            self.at = SimTime::ZERO.after(SimDuration::from_millis(ms));
             self
         }
 
-        /// How many, the shortest and the longest in ms, and how many messages are remembered.
+        /// Returns the sample count, the minimum and maximum latency in milliseconds, and the number of stored entries.
         fn measured(&self) -> (u64, u64, u64, usize) {
             let times = &self.checker.times;
-            let ms = |time: Option<Span>| time.map_or(0, |time| time.as_nanos() / 1_000_000);
+            let ms = |time: Option<SimDuration>| time.map_or(0, |time| time.as_nanos() / 1_000_000);
             let held = self.checker.table.records.len() + self.checker.earlier.len();
             (times.count(), ms(times.min()), ms(times.max()), held)
         }
@@ -136,7 +142,7 @@ mod tests {
         harness.at(9).delivers(1, &[(0, 7)]);
         assert_eq!(harness.measured(), (1, 3, 3, 1));
         harness.at(15).delivers(2, &[(0, 7)]);
-        // A duplicate when all have it, and what nobody cast.
+        // Deliver a duplicate after all nodes have the message, and a message that was never broadcast.
         harness.at(20).delivers(2, &[(0, 7), (1, 9)]);
         assert_eq!(harness.measured(), (2, 3, 10, 0));
     }
@@ -160,18 +166,18 @@ mod tests {
         let mut harness = harness(4);
         harness.at(0).cast(0, 7);
         harness.at(0).cast(1, 8);
-        let fact = |harness: &mut Harness<_>, fact: Fact<'_, Port>| {
+        let fact = |harness: &mut Harness<_>, fact: Observation<'_, Port>| {
             assert_eq!(harness.fact(&fact), Ok(()))
         };
-        fact(harness.at(1), Fact::Failed(NodeId(1)));
-        fact(harness.at(1), Fact::Crashed(NodeId(2)));
+        fact(harness.at(1), Observation::Byzantine(NodeId(1)));
+        fact(harness.at(1), Observation::Crashed(NodeId(2)));
         harness.at(2).delivers(1, &[(0, 7)]);
         harness.at(2).delivers(3, &[(1, 8)]);
         assert_eq!(harness.measured().0, 0);
-        fact(harness.at(50), Fact::Recovered(NodeId(2)));
+        fact(harness.at(50), Observation::Recovered(NodeId(2)));
         harness.at(60).delivers(2, &[(0, 7)]);
-        // What a log says again is not delivered again.
-        fact(harness.at(70), Fact::Recovered(NodeId(2)));
+        // A delivery that is replayed from the log at recovery is not a new delivery.
+        fact(harness.at(70), Observation::Recovered(NodeId(2)));
         harness.at(70).delivers(2, &[(0, 7)]);
         assert_eq!(harness.measured(), (1, 60, 60, 2));
     }

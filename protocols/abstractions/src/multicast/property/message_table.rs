@@ -1,4 +1,4 @@
-//! The table that checkers of a multicast keep: for each message, which processes have delivered it.
+//! A table that records which processes have delivered each message. Several multicast checkers use it.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
@@ -8,48 +8,51 @@ use alloc::vec::Vec;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{End, Fact, FailurePattern, Fate, Finding, Moment, Settlement};
-use sim_core::kernel::summary::{nodes, summary};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, ObligationStatus, ObligationSummary, Observation, RunEnd,
+};
+use sim_core::kernel::summary::{node_list, summary};
 
-use crate::multicast::port::{Cast, Deliver, Multicast};
+use crate::multicast::port::{Broadcast, Deliver, Multicast};
 
-/// How many of the first and of the last deliverers of a message are remembered. The latency of the others matters only if all of
-/// those become faulty.
+/// The number of first deliveries, and of last deliveries, that are stored per message. The times of the other
+/// deliveries matter only if all of the stored processes become faulty.
 pub(super) const LEADS_MAX: usize = 8;
 
-/// A record for each message that was cast or delivered in a group.
+/// A record for each message that was broadcast or delivered in a group.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct MessageTable<P> {
     pub(super) nodes: u32,
     pub(super) failures: FailurePattern,
-    /// By origin and payload.
+    /// The records, by sender and payload.
     pub(super) records: BTreeMap<(NodeId, P), MessageRecord>,
-    /// Whether records keep a [`Timing`] for each cast.
+    /// Whether records keep a [`Timing`] for each broadcast.
     is_timed: bool,
 }
 
-/// What has happened to one message, or to several that look alike.
+/// The broadcasts and deliveries of one message, or of several identical messages.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct MessageRecord {
-    /// How often it was cast, and the last time.
+    /// The number of times that the message was broadcast.
     pub(super) casts: u32,
     pub(super) cast: Option<Moment>,
-    /// One entry for each cast, if the table is timed. The k-th delivery at a process belongs to the k-th cast.
+    /// One entry per broadcast, if the table is timed. The k-th delivery at a process belongs to the k-th broadcast.
     timings: Vec<Timing>,
-    /// How many of the deliveries that were due took place.
+    /// The number of deliveries at all processes, excluding duplicates.
     pub(super) delivered: u64,
     counts: DeliveryCounts,
-    /// The last recovery of a process that has repeated it from its log, and how often it has.
+    /// For each process, the last recovery at which it replayed the message from its log, and the number of replays at
+    /// that recovery.
     repeated: BTreeMap<NodeId, (Moment, u32)>,
 }
 
-/// When one of several identical messages was cast and delivered.
+/// The broadcast and delivery times of one of several identical messages.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Timing {
     pub(super) cast: Option<Moment>,
     /// The first deliveries.
     pub(super) first: Vec<(Moment, NodeId)>,
-    /// The last deliveries, except those by processes that joined after the cast.
+    /// The last deliveries, except those by processes that joined after the broadcast.
     pub(super) last: VecDeque<(Moment, NodeId)>,
     /// The delivery by the sender.
     pub(super) own: Option<(Moment, NodeId)>,
@@ -72,7 +75,8 @@ impl Timing {
     }
 }
 
-/// How often each process has delivered a message: a bit for the first time, a number only for more.
+/// The number of times that each process has delivered a message. A bit set stores first deliveries, and a map counts
+/// further ones.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct DeliveryCounts {
     once: Vec<u64>,
@@ -89,7 +93,7 @@ impl<P: Payload> MessageTable<P> {
         }
     }
 
-    /// Returns a table that also records what [`settle`](Self::settle) needs to check deadlines.
+    /// Creates a table that also records the times that `check_deadlines` needs.
     pub(super) fn timed(nodes: u32) -> Self {
         MessageTable {
             is_timed: true,
@@ -97,16 +101,19 @@ impl<P: Payload> MessageTable<P> {
         }
     }
 
-    /// Takes note of a fact. For a delivery it gives the record of the message and how often this process has delivered it by now;
-    /// `None` if the delivery does not count, because the process has failed or repeats its log.
+    /// Records an observation. For a delivery, returns the message's record and the number of times that this process
+    /// has now delivered it.
+    ///
+    /// Returns `None` for other observations, for deliveries by untrusted processes, and for deliveries that are
+    /// replayed from a log.
     pub(super) fn see<G: Guarantee>(
         &mut self,
         moment: Moment,
-        fact: &Fact<'_, Multicast<P, G>>,
+        fact: &Observation<'_, Multicast<P, G>>,
     ) -> Option<(&MessageRecord, u32)> {
-        self.failures.see(moment, fact);
+        self.failures.observe(moment, fact);
         match *fact {
-            Fact::Requested(node, Cast(payload)) => {
+            Observation::Requested(node, Broadcast(payload)) => {
                 let record = self.records.entry((node, payload.clone())).or_default();
                 if self.is_timed {
                     record.time_cast(moment, &self.failures, self.nodes);
@@ -115,16 +122,16 @@ impl<P: Payload> MessageTable<P> {
                 record.cast = Some(moment);
                 None
             }
-            Fact::Indicated(node, Deliver { origin, payload })
-                if !self.failures.has_failed(node) =>
+            Observation::Indicated(node, Deliver { origin, payload })
+                if !self.failures.is_untrusted(node) =>
             {
                 let record = self.records.entry((*origin, payload.clone())).or_default();
-                let recovery = self.failures.recovery(node, moment);
+                let recovery = self.failures.recovery_at(node, moment);
                 if recovery.is_some_and(|recovery| record.is_repeated(node, recovery)) {
                     return None;
                 }
                 let times = record.counts.add(node, self.nodes);
-                // More deliveries than casts are duplicates, which no other process has to deliver.
+                // Deliveries beyond the number of broadcasts are duplicates, which no other process has to deliver.
                 if times <= record.due() {
                     record.delivered += 1;
                     if self.is_timed {
@@ -139,14 +146,14 @@ impl<P: Payload> MessageTable<P> {
         }
     }
 
-    /// The processes that are correct: at the end of a run, those that did not crash for good.
+    /// Returns the correct processes. At the end of a run, these include processes that crashed and recovered.
     pub(super) fn correct(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.failures.correct(self.nodes)
     }
 
-    /// Those of them who were members then already.
+    /// Returns the correct processes that have been members since `moment`.
     pub(super) fn bound_since(&self, moment: Moment) -> impl Iterator<Item = NodeId> + '_ {
-        self.failures.bound_since(self.nodes, moment)
+        self.failures.correct_members_since(self.nodes, moment)
     }
 
     /// Returns the last delivery by a correct process that has been a member since `moment`.
@@ -156,16 +163,17 @@ impl<P: Payload> MessageTable<P> {
         moment: Moment,
     ) -> Option<(Moment, NodeId)> {
         let mut last = timing.last.iter().copied();
-        last.rfind(|(_, node)| self.failures.is_bound_since(*node, moment))
+        last.rfind(|(_, node)| self.failures.is_correct_member_since(*node, moment))
     }
 
-    /// Checks the obligations that `owed` returns. It is called for each cast with its origin, record, number (from 1) and timing.
+    /// Checks the obligations that `obligation_for` returns. The closure is called for each broadcast with its sender,
+    /// record, number (starting at 1) and timing.
     pub(super) fn settle(
         &self,
-        end: &End,
-        owed: &dyn Fn(NodeId, &MessageRecord, u32, &Timing) -> Option<Owed>,
-    ) -> Finding {
-        let (mut settlement, mut one) = (Settlement::default(), None);
+        end: &RunEnd,
+        owed: &dyn Fn(NodeId, &MessageRecord, u32, &Timing) -> Option<PendingDelivery>,
+    ) -> CheckResult {
+        let (mut settlement, mut one) = (ObligationSummary::default(), None);
         for ((origin, payload), record) in &self.records {
             for (timing, number) in record.timings.iter().zip(1..) {
                 let Some(due) = owed(*origin, record, number, timing) else {
@@ -176,9 +184,9 @@ impl<P: Payload> MessageTable<P> {
                 settlement.add(due.since, fate, &by, &|| {
                     let payload = match number {
                         1 => summary(payload),
-                        _ => format!("{} (cast {number})", summary(payload)),
+                        _ => format!("{} (broadcast {number})", summary(payload)),
                     };
-                    due.told(fate, &nodes(&by), *origin, &payload)
+                    due.describe(fate, &node_list(&by), *origin, &payload)
                 });
             }
         }
@@ -194,42 +202,45 @@ impl<P: Payload> MessageTable<P> {
             }
             (count, _) => format!("{count} messages, {correct} correct nodes"),
         };
-        settlement.finding("message", held)
+        settlement.into_result("message", held)
     }
 }
 
-/// Who owes the delivery of a message, and since when.
+/// An obligation to deliver a message.
 #[derive(Clone, Debug, Hash)]
-pub(super) struct Owed {
+pub(super) struct PendingDelivery {
     pub(super) since: Moment,
-    /// Only who was a member then owes it.
+    /// The moment of the broadcast. The obligation applies only to processes that were members at that moment.
     pub(super) asked: Moment,
-    /// Whose doing it is, and what that did: `delivered`.
+    /// The process that triggered the obligation, and the verb for its action in the report, such as `delivered`.
     pub(super) maker: (NodeId, &'static str),
-    /// Who has not delivered it.
+    /// The processes that have not delivered the message.
     pub(super) by: Vec<NodeId>,
     /// The last delivery, which may have been late.
     pub(super) last: Option<(Moment, NodeId)>,
 }
 
-impl Owed {
-    /// What has become of it, and through whom.
-    fn fate(&self, end: &End) -> (Fate, Vec<NodeId>) {
+impl PendingDelivery {
+    /// Returns the status of the obligation and the processes that are responsible for that status.
+    fn fate(&self, end: &RunEnd) -> (ObligationStatus, Vec<NodeId>) {
         match (&self.by[..], self.last) {
-            ([], Some((at, node))) => (end.fate(self.since.at, Some(at.at)), vec![node]),
-            ([], None) => (Fate::Discharged, Vec::new()),
-            (by, _) => (end.fate(self.since.at, None), by.to_vec()),
+            ([], Some((at, node))) => (
+                end.obligation_status(self.since.at, Some(at.at)),
+                vec![node],
+            ),
+            ([], None) => (ObligationStatus::Discharged, Vec::new()),
+            (by, _) => (end.obligation_status(self.since.at, None), by.to_vec()),
         }
     }
 
-    fn told(&self, fate: Fate, by: &str, origin: NodeId, payload: &str) -> String {
+    fn describe(&self, fate: ObligationStatus, by: &str, origin: NodeId, payload: &str) -> String {
         let (NodeId(who), did) = self.maker;
         match fate {
-            Fate::Pending => format!("{by} had not delivered when the run ended"),
-            Fate::Late(at) => {
+            ObligationStatus::Pending => format!("{by} had not delivered when the run ended"),
+            ObligationStatus::Late(at) => {
                 format!("node {who} {did} {payload}; {by} delivered {payload} only at {at}ms")
             }
-            Fate::Broken | Fate::Discharged => format!(
+            ObligationStatus::Violated | ObligationStatus::Discharged => format!(
                 "node {who} {did} {payload}; {by} never delivered {payload} from node {}",
                 origin.0
             ),
@@ -238,8 +249,8 @@ impl Owed {
 }
 
 impl MessageRecord {
-    /// Does `node` repeat a delivery from its log, in the instant of its `recovery`? If it had delivered the message twice, it may
-    /// repeat it twice; once more is a new delivery.
+    /// Returns whether a delivery by `node` at the instant of `recovery` is replayed from its log. A process may replay
+    /// a message as many times as it had delivered it. Any further delivery is new.
     fn is_repeated(&mut self, node: NodeId, recovery: Moment) -> bool {
         let (last, repeated) = self.repeated.entry(node).or_insert((recovery, 0));
         if *last != recovery {
@@ -249,7 +260,7 @@ impl MessageRecord {
         *repeated <= self.counts.times(node)
     }
 
-    /// Returns the timing of a cast by its number, from 1.
+    /// Returns the timing of a broadcast by its number, starting at 1.
     fn timing(&mut self, number: u32) -> &mut Timing {
         let number = number as usize;
         if self.timings.len() < number {
@@ -260,31 +271,32 @@ impl MessageRecord {
         &mut self.timings[number - 1]
     }
 
-    /// Starts the timing of the next cast.
+    /// Starts the timing of the next broadcast.
     fn time_cast(&mut self, moment: Moment, failures: &FailurePattern, nodes: u32) {
         self.timing(self.casts + 1).cast = Some(moment);
         let Some(previous) = self.cast else { return };
-        // A process that joined since the previous cast skips the identical messages from before.
-        for node in failures.bound_since(nodes, moment) {
+        // A process that joined after the previous broadcast skips the earlier identical messages.
+        for node in failures.correct_members_since(nodes, moment) {
             while !failures.is_member_since(node, previous) && self.times(node) < self.casts {
                 self.counts.add(node, nodes);
             }
         }
     }
 
-    /// How often a process may deliver it. What nobody cast, one may be wrong about once.
+    /// Returns the number of times that a process may deliver the message. The limit is 1 for a message that was never
+    /// broadcast, because its first delivery is not a duplicate.
     pub(super) fn due(&self) -> u32 {
         self.casts.max(1)
     }
 
-    /// How often `node` has delivered it.
+    /// Returns the number of times that `node` has delivered the message.
     pub(super) fn times(&self, node: NodeId) -> u32 {
         self.counts.times(node)
     }
 }
 
 impl DeliveryCounts {
-    /// Counts one delivery; how many there were, with this one.
+    /// Records a delivery by `node` and returns its new delivery count.
     pub(super) fn add(&mut self, node: NodeId, nodes: u32) -> u32 {
         if self.once.is_empty() {
             self.once.resize((nodes as usize).div_ceil(64), 0);
@@ -299,7 +311,7 @@ impl DeliveryCounts {
         1 + *more
     }
 
-    /// Forgets what `node` delivered.
+    /// Removes all deliveries by `node`.
     pub(super) fn forget(&mut self, node: NodeId) {
         if let Some(word) = self.once.get_mut(node.index() / 64) {
             *word &= !(1 << (node.0 % 64));
@@ -307,7 +319,7 @@ impl DeliveryCounts {
         self.more.remove(&node);
     }
 
-    /// The first process, by number, that has delivered it.
+    /// Returns the process with the lowest ID that has delivered the message.
     pub(super) fn first(&self) -> Option<NodeId> {
         let (place, word) = (0_u32..).zip(&self.once).find(|(_, word)| **word != 0)?;
         Some(NodeId(place * 64 + word.trailing_zeros()))

@@ -1,20 +1,22 @@
-//! No creation: what is delivered was cast before (BEB3, RB3, URB3).
-//!
-//! Of a process that has failed nothing is asked, neither as origin nor as deliverer: the Byzantine versions in the
-//! literature (BCB3, BRB3: integrity) speak of a correct process that delivers and of a correct one that cast.
+//! The `no_creation` (BEB3, RB3, URB3) and `integrity` (BCB3, BRB3) properties.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 use sim_core::kernel::summary::summary;
 
 use super::Port;
-use crate::multicast::port::{Cast, Deliver};
+use crate::multicast::port::{Broadcast, Deliver};
 
-/// The checker.
+/// Checks that if a process delivers a message with sender p, then p previously broadcast that message.
+///
+/// A delivery is ignored if the sender or the receiver is Byzantine, because the Byzantine version of the property
+/// (integrity) applies only to correct senders and receivers.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct NoCreation<P> {
     cast: BTreeSet<(NodeId, P)>,
@@ -33,20 +35,24 @@ impl<P> NoCreation<P> {
 }
 
 impl<P: Payload> Property<Port<P>> for NoCreation<P> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Port<P>>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Port<P>>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match *fact {
-            Fact::Requested(node, Cast(payload)) => {
+            Observation::Requested(node, Broadcast(payload)) => {
                 self.cast.insert((node, payload.clone()));
             }
-            Fact::Indicated(node, Deliver { origin, payload })
-                if !self.failures.has_failed(node) && !self.failures.has_failed(*origin) =>
+            Observation::Indicated(node, Deliver { origin, payload })
+                if !self.failures.is_untrusted(node) && !self.failures.is_untrusted(*origin) =>
             {
                 self.deliveries += 1;
                 if !self.cast.contains(&(*origin, payload.clone())) {
                     let (who, payload, origin) = (node.0, summary(payload), origin.0);
                     let what = format!(
-                        "node {who} delivered {payload} from node {origin}, which never cast it"
+                        "node {who} delivered {payload} from node {origin}, which never broadcast it"
                     );
                     return Err(Violation::new(moment, &[node], what));
                 }
@@ -56,7 +62,7 @@ impl<P: Payload> Property<Port<P>> for NoCreation<P> {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.deliveries, "delivery")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.deliveries, "delivery")
     }
 }

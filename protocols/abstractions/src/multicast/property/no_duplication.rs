@@ -1,28 +1,30 @@
-//! No duplication: no message is delivered more than once (BEB2, RB2, URB2).
-//!
-//! A process that has failed may say what it likes. As an origin it may put any payload into each cast that it was asked for, also the same
-//! twice. So its payload is a duplicate only at a process that has delivered more of its messages than it was asked to cast (BCB2).
-//!
-//! In the instant of its recovery, a process may repeat each of its earlier deliveries once.
+//! The `no_duplication` property (BEB2, RB2, URB2, BCB2).
 
 use alloc::collections::BTreeSet;
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use sim_core::kernel::summary::summary;
 
 use super::Port;
 use super::message_table::{MessageRecord, MessageTable};
 use crate::multicast::port::Deliver;
 
-/// The checker.
+/// Checks that no process delivers a message more often than it was broadcast. A message that was never broadcast may
+/// be delivered once.
+///
+/// Deliveries by Byzantine processes are ignored. A Byzantine sender may substitute any payload in each requested
+/// broadcast, including the same payload twice. Its payload is therefore a duplicate only if the receiver has also
+/// delivered more messages from that sender than the sender was requested to broadcast.
+///
+/// At the instant of its recovery, a process may repeat each of its earlier deliveries once.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct NoDuplication<P> {
     table: MessageTable<P>,
     deliveries: u64,
-    /// Traitors of which a process has delivered a payload more often than they were asked to cast it.
+    /// The Byzantine senders with a payload that some process delivered more often than it was requested.
     repeaters: BTreeSet<NodeId>,
 }
 
@@ -35,7 +37,8 @@ impl<P: Payload> NoDuplication<P> {
         }
     }
 
-    /// A payload of a traitor that `node` has delivered too often, if it has delivered more of its messages than it was asked to cast.
+    /// Returns a payload from a Byzantine sender that `node` has delivered too often. Returns `None` unless the total
+    /// number of its deliveries from that sender exceeds the number of requested broadcasts.
     fn repeated_by(&self, traitor: NodeId, node: NodeId) -> Option<(&P, &MessageRecord)> {
         let all = self.table.records.iter();
         let mut own = all.filter_map(|((origin, payload), record)| {
@@ -48,16 +51,20 @@ impl<P: Payload> NoDuplication<P> {
 }
 
 impl<P: Payload> Property<Port<P>> for NoDuplication<P> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Port<P>>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Port<P>>,
+    ) -> Result<(), Violation> {
         let seen = self.table.see(moment, fact);
-        let (Some((record, times)), Fact::Indicated(node, Deliver { origin, payload })) =
+        let (Some((record, times)), Observation::Indicated(node, Deliver { origin, payload })) =
             (seen, fact)
         else {
             return Ok(());
         };
         self.deliveries += 1;
         let (mut payload, mut times, mut due) = (payload, times, record.due());
-        if times > due && self.table.failures.has_failed(*origin) {
+        if times > due && self.table.failures.is_untrusted(*origin) {
             self.repeaters.insert(*origin);
         }
         if self.repeaters.contains(origin) {
@@ -71,11 +78,12 @@ impl<P: Payload> Property<Port<P>> for NoDuplication<P> {
         }
         let cast = if due == 1 { "once" } else { "less often" };
         let (who, payload) = (node.0, summary(payload));
-        let what = format!("node {who} delivered {payload} {times} times, but it was cast {cast}");
+        let what =
+            format!("node {who} delivered {payload} {times} times, but it was broadcast {cast}");
         Err(Violation::new(moment, &[*node], what))
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.deliveries, "delivery")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.deliveries, "delivery")
     }
 }

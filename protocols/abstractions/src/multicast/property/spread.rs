@@ -1,70 +1,78 @@
-//! How far casts have spread: figures of one run, which promise nothing. An epidemic leaves somebody out now and then, and
-//! how many is what one wants to know of it.
+//! Dissemination metrics. Epidemic protocols occasionally miss some processes, and these metrics measure how many.
 
 use alloc::vec;
 use alloc::vec::Vec;
 
 use sim_core::kernel::port::{Guarantee, Payload};
 use sim_core::kernel::property::{
-    Course, End, Fact, Finding, Measure, Metric, Moment, Property, Quantity, Violation,
+    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
+    Violation, Windowing,
 };
-use sim_core::kernel::time::{SimTime, Span};
+use sim_core::kernel::time::{SimDuration, SimTime};
 
 use super::message_table::MessageTable;
 use crate::multicast::port::Multicast;
 
-/// Sees casts and deliveries, a bit for each message and process.
+/// An observer that measures how far broadcasts spread. It stores one bit per message and process.
 ///
-/// Everything that was cast is *due* to every process that is correct in the end and was a member then. The `delivery_ratio` is the share of it
-/// that was delivered, the `residue` the rest: of a single cast, those who are still susceptible. `atomicity` is 1 if nothing is
-/// left, else 0: its mean over many runs is the probability that everybody hears. `rounds` counts the rounds
-/// that began after the first cast, up to the one of the last delivery; `throughput` is what was delivered a second.
+/// A delivery is *expected* at every process that is correct at the end of the run and was a member at the time of the
+/// broadcast.
 ///
-/// Of a part of the run, what is due is what was cast in it, to those who were correct then.
+/// * `delivery_ratio` is the fraction of the expected deliveries that happened.
+/// * `residue` is the remaining fraction. For a single broadcast, it is the fraction of processes that are still
+///   susceptible.
+/// * `atomicity` is 1 if all expected deliveries happened, and 0 otherwise. Its mean over many runs is the probability
+///   that a broadcast reaches every process.
+/// * `rounds` is the number of rounds that began after the first broadcast, up to the round of the last delivery.
+/// * `throughput` is the number of expected deliveries that happened, per second.
+///
+/// Within a time window, each broadcast in the window is expected at the processes that were correct when it was
+/// broadcast.
 #[derive(Clone, Debug, Hash)]
-pub struct Spread<P> {
+pub struct Dissemination<P> {
     table: MessageTable<P>,
-    period: Option<Span>,
+    period: Option<SimDuration>,
     first_cast: Option<SimTime>,
     last_delivery: Option<SimTime>,
-    /// What became due to those who were correct then, and how many deliveries took place.
+    /// The running total of expected deliveries, based on the processes that were correct at each broadcast.
     due: u64,
     delivered: u64,
 }
 
-impl<P: Payload> Spread<P> {
-    /// What it measures.
+impl<P: Payload> Dissemination<P> {
+    /// The metrics that this observer reports.
     pub const METRICS: &'static [Metric] = &[
         Metric::number(
             "delivery_ratio",
-            "share of the deliveries that were due to correct nodes (everything cast, once each) that took place",
+            "fraction of the expected deliveries (each message at each correct node) that happened",
         ),
         Metric::number(
             "residue",
-            "share of the deliveries that were due to correct nodes that never took place: who is still susceptible",
+            "fraction of the expected deliveries that never happened: the nodes that are still susceptible",
         ),
         Metric::number(
             "atomicity",
-            "1 if everything that was cast was delivered by all correct nodes, else 0: over many runs, how probable that is",
+            "1 if every correct node delivered every message, otherwise 0; its mean over runs is the probability of atomic delivery",
         )
-        .with_course(Course::Whole),
+        .with_windowing(Windowing::WholeRun),
         Metric::number(
             "rounds",
-            "rounds from the first cast to the last delivery; of a protocol that has none of its own, its steps",
+            "rounds from the first broadcast to the last delivery, or communication steps if the protocol has no rounds",
         )
-        .with_course(Course::Whole),
+        .with_windowing(Windowing::WholeRun),
         Metric::number(
             "throughput",
-            "deliveries that were due, a second of virtual time",
+            "expected deliveries that happened, per second of virtual time",
         ),
     ];
 
-    /// For a group of `nodes`, and a protocol whose rounds take so long, if it has some.
+    /// Creates an observer for a group of `nodes` processes. `period` is the duration of a round, if the protocol has
+    /// rounds.
     #[must_use]
-    pub fn new(nodes: u32, period: Option<Span>) -> Self {
-        Spread {
+    pub fn new(nodes: u32, period: Option<SimDuration>) -> Self {
+        Dissemination {
             table: MessageTable::new(nodes),
-            period: period.filter(|period| *period > Span::ZERO),
+            period: period.filter(|period| *period > SimDuration::ZERO),
             first_cast: None,
             last_delivery: None,
             due: 0,
@@ -72,7 +80,7 @@ impl<P: Payload> Spread<P> {
         }
     }
 
-    /// How many deliveries were due to processes that are correct, and how many of them took place.
+    /// Returns the number of expected deliveries at correct processes, and the number of those that happened.
     fn due_and_delivered(&self) -> (u64, u64) {
         let records = self.table.records.values();
         let cast = records.filter_map(|record| Some((record, record.cast?)));
@@ -86,19 +94,23 @@ impl<P: Payload> Spread<P> {
         (due, delivered)
     }
 
-    fn rounds(&self) -> Option<Measure> {
+    fn rounds(&self) -> Option<Measurement> {
         let round = |at: SimTime| Some(at.as_nanos() / self.period?.as_nanos());
         let rounds = round(self.last_delivery?)?.saturating_sub(round(self.first_cast?)?);
-        Some(Measure {
+        Some(Measurement {
             name: "rounds",
-            quantity: Quantity::Count(rounds),
+            value: MeasuredValue::Count(rounds),
         })
     }
 }
 
-impl<P: Payload, G: Guarantee> Property<Multicast<P, G>> for Spread<P> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Multicast<P, G>>) -> Result<(), Violation> {
-        if let Fact::Requested(..) = fact {
+impl<P: Payload, G: Guarantee> Property<Multicast<P, G>> for Dissemination<P> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Multicast<P, G>>,
+    ) -> Result<(), Violation> {
+        if let Observation::Requested(..) = fact {
             self.first_cast.get_or_insert(moment.at);
             self.due += self.table.correct().count() as u64;
         }
@@ -111,30 +123,30 @@ impl<P: Payload, G: Guarantee> Property<Multicast<P, G>> for Spread<P> {
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let (due, delivered) = self.due_and_delivered();
         if due == 0 {
-            return Finding::Measured(Vec::new());
+            return CheckResult::Measured(Vec::new());
         }
-        let of_due = |name, part, so_far| Measure {
+        let of_due = |name, numerator, so_far| Measurement {
             name,
-            quantity: Quantity::Due {
-                part,
-                whole: due,
-                so_far: (so_far, self.due),
+            value: MeasuredValue::RatioOverCorrect {
+                numerator,
+                denominator: due,
+                cumulative: (so_far, self.due),
             },
         };
         let left = self.due.saturating_sub(self.delivered);
         let mut measures = vec![
             of_due("delivery_ratio", delivered, self.delivered),
             of_due("residue", due - delivered, left),
-            Measure {
+            Measurement {
                 name: "atomicity",
-                quantity: Quantity::Count(u64::from(delivered == due)),
+                value: MeasuredValue::Count(u64::from(delivered == due)),
             },
         ];
         measures.extend(self.rounds());
-        measures.extend(Measure::per_second("throughput", delivered, end));
-        Finding::Measured(measures)
+        measures.extend(Measurement::per_second("throughput", delivered, end));
+        CheckResult::Measured(measures)
     }
 }

@@ -1,18 +1,18 @@
-//! Deadlines of validity and agreement, and the processes to which consistency applies.
+//! Tests for the deadlines of validity and agreement, and for the processes to which consistency applies.
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::Fact;
+use sim_core::kernel::property::Observation;
 
 use super::checker;
-use crate::broken::is_violated;
-use crate::multicast::{BestEffort, Cast, Deliver, Multicast};
+use crate::multicast::{BestEffort, Broadcast, Deliver, Multicast};
+use crate::test_support::is_violated;
 
 type Port = Multicast<u8, BestEffort>;
 
-const CAST: Fact<'_, Port> = Fact::Requested(NodeId(0), &Cast(7));
+const CAST: Observation<'_, Port> = Observation::Requested(NodeId(0), &Broadcast(7));
 
-const fn deliver(node: u32) -> Fact<'static, Port> {
-    Fact::Indicated(
+const fn deliver(node: u32) -> Observation<'static, Port> {
+    Observation::Indicated(
         NodeId(node),
         &Deliver {
             origin: NodeId(0),
@@ -21,7 +21,7 @@ const fn deliver(node: u32) -> Fact<'static, Port> {
     )
 }
 
-fn violates_both(nodes: u32, facts: &[(u64, Fact<'_, Port>)]) -> bool {
+fn violates_both(nodes: u32, facts: &[(u64, Observation<'_, Port>)]) -> bool {
     let [validity, agreement] =
         ["validity", "agreement"].map(|name| is_violated(checker(name, nodes), facts));
     assert_eq!(validity, agreement);
@@ -46,7 +46,7 @@ fn each_identical_cast_has_its_own_deadline() {
 
 #[test]
 fn a_crash_of_the_last_deliverer_hides_no_late_delivery() {
-    let crash = Fact::Crashed(NodeId(2));
+    let crash = Observation::Crashed(NodeId(2));
     assert!(violates_both(
         3,
         &[
@@ -62,11 +62,11 @@ fn a_crash_of_the_last_deliverer_hides_no_late_delivery() {
 #[test]
 fn a_new_member_delivers_only_the_later_of_identical_casts() {
     let facts = [
-        (0, Fact::Away(NodeId(1))),
-        (0, Fact::Crashed(NodeId(1))),
+        (0, Observation::Away(NodeId(1))),
+        (0, Observation::Crashed(NodeId(1))),
         (0, CAST),
         (0, deliver(0)),
-        (10, Fact::Recovered(NodeId(1))),
+        (10, Observation::Recovered(NodeId(1))),
         (20, CAST),
         (20, deliver(0)),
         (30, deliver(1)),
@@ -77,7 +77,7 @@ fn a_new_member_delivers_only_the_later_of_identical_casts() {
 
 #[test]
 fn consistency_ignores_a_process_that_omits_messages() {
-    let other = Fact::Indicated(
+    let other = Observation::Indicated(
         NodeId(1),
         &Deliver {
             origin: NodeId(0),
@@ -85,7 +85,7 @@ fn consistency_ignores_a_process_that_omits_messages() {
         },
     );
     let facts = [
-        (0, Fact::Omitted(NodeId(1))),
+        (0, Observation::Omitted(NodeId(1))),
         (0, CAST),
         (1, deliver(0)),
         (2, other),

@@ -1,10 +1,7 @@
-//! Total order: two processes that deliver the same two messages deliver them in the same order (TOB5).
+//! The `total_order` property (TOB5).
 //!
-//! Pair by pair, as the books have it: nothing is asked of a message that only one of the two delivers, not even that
-//! there is one order for all. For each pair it is enough to know the last place, in the order of the one, of a message
-//! that both have delivered: the next one that they share must come later. Of messages that look alike the first that a
-//! process delivers is taken to be the first that another delivers. What comes more often than it was cast is left to
-//! other properties.
+//! For each pair of processes, the checker stores the highest position, in each one's delivery order, of a message that
+//! both have delivered. The next message that they have in common must have a higher position.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
@@ -15,54 +12,63 @@ use core::mem;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 use sim_core::kernel::summary::summary;
 
 use super::{Port, kept};
-use crate::multicast::port::{Cast, Deliver};
+use crate::multicast::port::{Broadcast, Deliver};
 
-/// How many of the last deliveries of a process are known by name, to say what a message came too late for.
+/// The number of recent deliveries that are stored per process, so that a violation can name the conflicting message.
 const RECENT_MAX: usize = 64;
 
-/// The checker. It remembers only what somebody has not delivered yet.
+/// Checks that if two correct processes both deliver m1 and m2, they deliver them in the same order.
+///
+/// As in the textbook definition, processes are compared pairwise. A message that only one of the two delivers is
+/// unconstrained, and a single global order need not exist. For identical messages, the k-th delivery at one process is
+/// matched to the k-th delivery at the other. Other properties check for deliveries beyond the number of broadcasts.
+///
+/// The checker stores only the messages that some fault-free process has not delivered yet.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct SameOrder<P> {
     nodes: u32,
     failures: FailurePattern,
-    /// By origin and payload.
+    /// The messages that some process has not delivered yet, by sender and payload.
     open: BTreeMap<(NodeId, P), OpenMessage>,
     orders: Vec<DeliveryLog<P>>,
     deliveries: u64,
-    /// Two processes have delivered the same two messages.
+    /// Whether two processes have delivered the same two messages.
     bound: bool,
 }
 
-/// A message, or several that look alike, that not everybody has delivered.
+/// A message, or several identical messages, that some process has not delivered yet.
 #[derive(Clone, Debug, Default, Hash)]
 struct OpenMessage {
     casts: usize,
-    /// For each cast that somebody has delivered: at which place each process has, from 1; 0 if it has not.
+    /// For each delivered broadcast, its position in each process's delivery order. Positions start at 1, and 0 means
+    /// undelivered.
     copies: Vec<Vec<u64>>,
 }
 
-/// What one process has delivered.
+/// The delivery order of one process.
 #[derive(Clone, Debug, Hash)]
 struct DeliveryLog<P> {
-    /// How many messages.
+    /// The number of delivered messages.
     length: u64,
-    /// For each other process, the last place here of a message that both have delivered.
+    /// For each other process, the highest position in this log of a message that both have delivered.
     shared: Vec<u64>,
-    /// The last deliveries, each with its moment.
+    /// The most recent deliveries, each with its moment.
     recent: VecDeque<(Moment, (NodeId, P))>,
 }
 
-/// Two processes have delivered two messages in different orders.
+/// A pair of messages that two processes delivered in opposite orders.
 struct Reversal {
-    /// Who has the other order.
+    /// The other process.
     other: NodeId,
-    /// What came later there, and earlier here.
+    /// A description of the message that the other process delivered second and this process delivered first.
     later: String,
-    /// When it came here, if that is not too long ago.
+    /// The moment at which this process delivered that message, if it is still among the recent deliveries.
     came: Option<Moment>,
 }
 
@@ -83,7 +89,7 @@ impl<P: Payload> SameOrder<P> {
         }
     }
 
-    /// Takes a delivery down. Gives who has it in another order, if somebody has.
+    /// Records a delivery. Returns the conflict if another process delivered the message in a different order.
     fn on_delivery(
         &mut self,
         moment: Moment,
@@ -98,7 +104,7 @@ impl<P: Payload> SameOrder<P> {
         copy[node.index()] = place;
         let (failures, orders) = (&self.failures, &mut self.orders);
         for (other, there) in (0..).map(NodeId).zip(copy.iter().copied()) {
-            if other == node || there == 0 || !failures.is_faultless(other) {
+            if other == node || there == 0 || !failures.is_fault_free(other) {
                 continue;
             }
             let before = mem::replace(&mut orders[node.index()].shared[other.index()], place);
@@ -131,7 +137,8 @@ impl<P: Payload> SameOrder<P> {
 }
 
 impl OpenMessage {
-    /// The oldest of the casts that look alike which `node` has not delivered; none if it has delivered them all.
+    /// Returns the positions of the oldest identical broadcast that `node` has not delivered, or `None` if it has
+    /// delivered all of them.
     fn next(&mut self, node: NodeId, nodes: u32) -> Option<&mut Vec<u64>> {
         let place = match self.copies.iter().position(|copy| copy[node.index()] == 0) {
             Some(place) => place,
@@ -144,10 +151,12 @@ impl OpenMessage {
         Some(&mut self.copies[place])
     }
 
-    /// True if all who are judged have delivered it as often as it was cast.
+    /// Returns whether every fault-free process has delivered the message as often as it was broadcast.
     fn is_settled(&self, failures: &FailurePattern, nodes: u32) -> bool {
         let by_all = |copy: &Vec<u64>| {
-            let mut judged = (0..nodes).map(NodeId).filter(|n| failures.is_faultless(*n));
+            let mut judged = (0..nodes)
+                .map(NodeId)
+                .filter(|n| failures.is_fault_free(*n));
             judged.all(|node| copy[node.index()] > 0)
         };
         self.copies.len() == self.casts && self.copies.iter().all(by_all)
@@ -155,7 +164,7 @@ impl OpenMessage {
 }
 
 impl<P: Payload> DeliveryLog<P> {
-    /// Takes a delivery down; its place.
+    /// Appends a delivery and returns its position.
     fn push(&mut self, message: (Moment, (NodeId, P)), nodes: u32) -> u64 {
         self.length += 1;
         self.shared.resize(nodes as usize, 0);
@@ -166,7 +175,7 @@ impl<P: Payload> DeliveryLog<P> {
         self.length
     }
 
-    /// The delivery at a place, if it is one of the last.
+    /// Returns the delivery at a position, if it is among the recent deliveries.
     fn at(&self, place: u64) -> Option<&(Moment, (NodeId, P))> {
         let back = usize::try_from(self.length - place).ok()?;
         self.recent.iter().rev().nth(back)
@@ -174,31 +183,35 @@ impl<P: Payload> DeliveryLog<P> {
 }
 
 impl<P: Payload> Property<Port<P>> for SameOrder<P> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Port<P>>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Port<P>>,
+    ) -> Result<(), Violation> {
         match *fact {
-            Fact::Requested(node, Cast(payload)) => {
+            Observation::Requested(node, Broadcast(payload)) => {
                 self.open.entry((node, payload.clone())).or_default().casts += 1;
             }
-            Fact::Indicated(node, Deliver { origin, payload }) => {
-                if self.failures.is_faultless(node)
+            Observation::Indicated(node, Deliver { origin, payload }) => {
+                if self.failures.is_fault_free(node)
                     && let Some(reversal) = self.on_delivery(moment, node, *origin, payload)
                 {
                     let Reversal { other, later, came } = reversal;
                     let what = format!(
-                        "node {} delivered {} from node {} before {later}, node {} the other way round",
+                        "node {} delivered {} from node {} before {later}, but node {} delivered them in the opposite order",
                         other.0,
                         summary(payload),
                         origin.0,
                         node.0
                     );
                     return Err(Violation {
-                        before: came,
+                        conflicts_with: came,
                         ..Violation::new(moment, &[other, node], what)
                     });
                 }
             }
             _ => {
-                if self.failures.see(moment, fact) {
+                if self.failures.observe(moment, fact) {
                     let (failures, nodes) = (&self.failures, self.nodes);
                     self.open
                         .retain(|_, message| !message.is_settled(failures, nodes));
@@ -208,7 +221,7 @@ impl<P: Payload> Property<Port<P>> for SameOrder<P> {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
         kept(self.deliveries, self.bound)
     }
 }
@@ -234,23 +247,27 @@ mod tests {
         assert_eq!(
             harness.deliver(2, 0, 1),
             Err(
-                "node 1 delivered 1 from node 0 before 2 from node 0, node 2 the other way round"
+                "node 1 delivered 1 from node 0 before 2 from node 0, but node 2 delivered them in the opposite order"
                     .into()
             )
         );
     }
 
-    /// It need be neither the order of the casts nor without gaps; even a circle of three is none of two.
+    /// The order may differ from the broadcast order and may have gaps. A cycle across three processes is allowed if no
+    /// pair disagrees.
     #[test]
     fn nothing_is_asked_of_what_only_one_of_two_delivers() {
         let mut harness = harness();
         harness.delivers(1, &[(0, 2), (0, 1)]);
         harness.delivers(2, &[(0, 1), (0, 3)]);
         harness.delivers(3, &[(0, 3), (0, 2)]);
-        assert!(harness.deliver(3, 0, 1).is_err(), "node 2 has 1 before 3");
+        assert!(
+            harness.deliver(3, 0, 1).is_err(),
+            "node 2 delivered 1 before 3"
+        );
     }
 
-    /// The other order is a matter of pairs, however far the two are apart.
+    /// A reversed pair is a violation regardless of the distance between the two deliveries.
     #[test]
     fn a_message_that_comes_much_too_late_is_caught() {
         let mut harness = Harness::new(SameOrder::new(4));
@@ -260,14 +277,16 @@ mod tests {
         }
         harness.delivers(0, &all);
         harness.delivers(1, &all[1..]);
-        let what = harness.deliver(1, 0, 0).expect_err("it came last");
+        let what = harness
+            .deliver(1, 0, 0)
+            .expect_err("node 1 delivered the first message last");
         assert!(
             what.contains("0 from node 0 before 99 from node 0"),
             "{what}"
         );
     }
 
-    /// Of two that look alike the first is the first everywhere; a duplicate has no place.
+    /// Identical messages are matched in delivery order, and duplicates are ignored.
     #[test]
     fn what_looks_alike_may_change_places() {
         let mut harness = harness();
@@ -281,7 +300,10 @@ mod tests {
 
     #[test]
     fn whoever_crashed_or_failed_is_exempt() {
-        for exempt in [Fact::Crashed(NodeId(1)), Fact::Failed(NodeId(2))] {
+        for exempt in [
+            Observation::Crashed(NodeId(1)),
+            Observation::Byzantine(NodeId(2)),
+        ] {
             let mut harness = harness();
             harness.delivers(1, &[(0, 1), (0, 2)]);
             assert_eq!(harness.fact(&exempt), Ok(()));
@@ -294,9 +316,9 @@ mod tests {
         let mut harness = harness();
         harness.delivers(1, &[(0, 2), (0, 1)]);
         harness.delivers(2, &[(0, 3), (0, 1)]);
-        assert_eq!(harness.finish(), Finding::NotExercised);
+        assert_eq!(harness.finish(), CheckResult::NotExercised);
         harness.delivers(3, &[(0, 2), (0, 1)]);
-        assert_eq!(harness.finish(), Finding::Held("6 deliveries".into()));
+        assert_eq!(harness.finish(), CheckResult::Held("6 deliveries".into()));
     }
 
     #[test]

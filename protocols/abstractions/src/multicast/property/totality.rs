@@ -1,13 +1,4 @@
-//! Totality: if one correct process delivers some message, every correct process delivers some (BRB5).
-//!
-//! Cachin, Guerraoui and Rodrigues give every cast an instance of its own, and what is delivered in it need not be the
-//! same (that is consistency). The port has no names for instances, so this checker counts: in the end all correct
-//! processes have delivered equally many messages from an origin. If in each instance all deliver or none, they have; so what
-//! this calls a violation is one. The reverse does not hold: who misses one instance and another misses the next go
-//! undetected. It is agreement on numbers: the k-th delivery from an origin by anybody is owed by all. It keeps a record for
-//! each message, as agreement does: less than a KiB. Who joins later has no place in this count, and is asked for nothing.
-//!
-//! Duplicates and deliveries replayed from a log are not counted.
+//! The `totality` property (BRB5).
 
 use alloc::collections::BTreeMap;
 use core::fmt;
@@ -15,23 +6,34 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 
 use super::message_table::MessageTable;
 use super::{Agreement, Port};
 use crate::multicast::port::Deliver;
 
-/// The checker.
+/// Checks that if a correct process delivers a message for a broadcast, every correct process eventually delivers a
+/// message for that broadcast. The messages need not be equal, which is the separate consistency property.
+///
+/// Cachin, Guerraoui and Rodrigues use a separate instance for each broadcast. The port has no instance IDs, so this
+/// checker applies agreement to delivery counts: if a correct process delivers k messages from a sender, every correct
+/// process must eventually deliver k messages from that sender. Like the agreement checker, it stores less than 1 KiB
+/// per message.
+///
+/// The check is sound: if all or none of the correct processes deliver in each instance, their counts are equal. It is
+/// not complete: it misses a run in which one process skips one instance and another process skips the next.
+///
+/// Duplicates and deliveries replayed from a log are not counted. Processes that join during the run are exempt.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Totality<P> {
-    /// Tells what counts as a delivery: no duplicate, and nothing that a recovering process reads from its log.
+    /// The table that filters out duplicates and deliveries that are replayed from a log.
     table: MessageTable<P>,
-    /// How many messages a process has delivered from an origin.
+    /// The number of delivered messages, by receiver and sender.
     delivered: BTreeMap<(NodeId, NodeId), u32>,
     numbers: Agreement<Nth>,
 }
 
-/// The place of a delivery among those from its origin, from 1.
+/// The position of a delivery among the deliveries from the same sender, starting at 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Nth(u32);
 
@@ -55,27 +57,31 @@ impl<P: Payload> Totality<P> {
 }
 
 impl<P: Payload> Property<Port<P>> for Totality<P> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Port<P>>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Port<P>>,
+    ) -> Result<(), Violation> {
         let seen = self.table.see(moment, fact);
         let counts = seen.is_some_and(|(record, times)| times <= record.due());
         let nth;
         let fact = match *fact {
-            Fact::Indicated(node, Deliver { origin, .. }) if counts => {
+            Observation::Indicated(node, Deliver { origin, .. }) if counts => {
                 let (count, origin) = (self.delivered.entry((node, *origin)).or_insert(0), *origin);
                 *count += 1;
                 let payload = Nth(*count);
                 nth = Deliver { origin, payload };
-                Some(Fact::Indicated(node, &nth))
+                Some(Observation::Indicated(node, &nth))
             }
-            Fact::Recovered(node) if self.table.failures.joined(node) == Some(moment) => {
-                Some(Fact::Excused(node))
+            Observation::Recovered(node) if self.table.failures.last_join(node) == Some(moment) => {
+                Some(Observation::Excluded(node))
             }
-            _ => fact.through(|_| None, |_| None),
+            _ => fact.project(|_| None, |_| None),
         };
-        fact.map_or(Ok(()), |fact| self.numbers.see(moment, &fact))
+        fact.map_or(Ok(()), |fact| self.numbers.observe(moment, &fact))
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
         self.numbers.finish(end)
     }
 }

@@ -1,50 +1,56 @@
-//! Validity: what a correct process casts is delivered (BEB1, RB1, URB1).
-//!
-//! Each of several identical casts has its own deadline, and the k-th delivery at a process belongs to the k-th cast. A delivery that
-//! precedes its cast violates `no_creation` or `no_duplication`, not validity.
+//! The `validity` property (BEB1, RB1, URB1).
 
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 
 use super::Port;
-use super::message_table::{MessageTable, Owed};
+use super::message_table::{MessageTable, PendingDelivery};
 
-/// Who must deliver what a correct process casts.
+/// The processes that must deliver a message that a correct process broadcasts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Whom {
-    /// Every correct process: best-effort broadcast.
+pub enum Receivers {
+    /// Every correct process, as in best-effort broadcast.
     Everybody,
-    /// The caster itself: reliable broadcast, in which agreement does the rest.
+    /// Only the sender, as in reliable broadcast. Agreement then extends the delivery to the other processes.
     Caster,
 }
 
-/// The checker.
+/// Checks that if a correct process broadcasts a message, the required receivers eventually deliver it. Depending on
+/// the guarantee, these are all correct processes or only the sender.
+///
+/// Each of several identical broadcasts has its own deadline, and the k-th delivery at a process belongs to the k-th
+/// broadcast. A delivery that precedes its broadcast violates `no_creation` or `no_duplication`, not validity.
+/// Processes that joined after the broadcast are exempt.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Validity<P> {
-    pub(super) whom: Whom,
+    pub(super) whom: Receivers,
     pub(super) table: MessageTable<P>,
 }
 
 impl<P: Payload> Property<Port<P>> for Validity<P> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Port<P>>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Port<P>>,
+    ) -> Result<(), Violation> {
         self.table.see(moment, fact);
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let table = &self.table;
         let finding = table.settle(end, &|origin, record, number, timing| {
-            let is_bound = |cast: &_| table.failures.is_bound_since(origin, *cast);
+            let is_bound = |cast: &_| table.failures.is_correct_member_since(origin, *cast);
             let since = timing.cast.filter(is_bound)?;
             let owes = |node: &_| record.times(*node) < number;
             let (by, last) = match self.whom {
-                Whom::Everybody => (
+                Receivers::Everybody => (
                     table.bound_since(since).filter(owes).collect(),
                     table.last_delivery(timing, since),
                 ),
-                Whom::Caster => ([origin].into_iter().filter(owes).collect(), timing.own),
+                Receivers::Caster => ([origin].into_iter().filter(owes).collect(), timing.own),
             };
-            Some(Owed {
+            Some(PendingDelivery {
                 since,
                 asked: since,
                 maker: (origin, "cast"),
@@ -53,8 +59,8 @@ impl<P: Payload> Property<Port<P>> for Validity<P> {
             })
         });
         match (self.whom, finding) {
-            (Whom::Caster, Finding::Held(_)) => {
-                Finding::Held("casters delivered what they cast".into())
+            (Receivers::Caster, CheckResult::Held(_)) => {
+                CheckResult::Held("senders delivered their own messages".into())
             }
             (_, finding) => finding,
         }

@@ -1,42 +1,44 @@
-//! Every subscriber is notified: whoever has asked for a topic hears of what is published.
-//!
-//! A subscription lasts until its client ends it, crashes or not.
-//!
-//! It starts with `Subscribed` and ends with the request to unsubscribe, which also waives the notifications in flight. An event requires
-//! no notification if the broker rejects it, or if its publisher crashes before it is accepted. `every_miss_told` applies only to the
-//! events of correct publishers. A Byzantine publisher counts as crashed, and a Byzantine subscriber as unsubscribed.
+//! The `every_subscriber_notified` and `every_miss_told` properties.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{
-    End, Fact, FailurePattern, Finding, Moment, Obligations, Property, Violation,
+    CheckResult, FailurePattern, Moment, Obligations, Observation, Property, RunEnd, Violation,
 };
 
 use crate::messaging::MessageId;
-use crate::publish_subscribe::port::{Demand, Notice, PubSub};
-use crate::publish_subscribe::{Pattern, Topic};
+use crate::publish_subscribe::port::{Indication, PubSub, Request};
+use crate::publish_subscribe::{Topic, TopicFilter};
 
-/// The checker.
+/// Checks that a correct client that is subscribed to a topic when an event is published on it eventually receives the
+/// event.
+///
+/// A subscription starts with `Subscribed` and survives crashes of its client. It ends with the request to unsubscribe,
+/// which also waives the notifications in flight. An event requires no notification if the broker rejects it, or if its
+/// publisher crashes before it is accepted. A Byzantine publisher counts as crashed, and a Byzantine subscriber as
+/// unsubscribed.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct EverySubscriberNotified {
-    /// It is enough if the publisher is told who has not heard of its event.
+    /// Whether reporting a missed notification to the publisher also discharges the obligation.
     or_told: bool,
     failures: FailurePattern,
-    subscriptions: BTreeMap<NodeId, BTreeSet<Pattern>>,
-    /// How many demands to end a subscription are not fulfilled: until then, what is said of it is older than the demand.
-    leaving: BTreeMap<(NodeId, Pattern), u32>,
-    /// Who has yet to hear of which event, and what that is about.
+    subscriptions: BTreeMap<NodeId, BTreeSet<TopicFilter>>,
+    /// The number of pending unsubscribe requests per client and filter. While one is pending, a `Subscribed`
+    /// indication is stale.
+    leaving: BTreeMap<(NodeId, TopicFilter), u32>,
+    /// The pending notifications by event and subscriber, each with its topic.
     owed: Obligations<(MessageId, NodeId), Topic>,
-    /// Events that the broker has not answered for, as far as their publishers know.
+    /// The events whose publishers have not received a confirmation or rejection yet.
     unanswered: BTreeSet<MessageId>,
     notified: u64,
 }
 
 impl EverySubscriberNotified {
-    /// Checks that somebody hears of each event: the subscriber, or else the publisher that it does not. That holds of subscribers that
-    /// are down for good, too.
+    /// Creates the checker for `every_miss_told`: either the subscriber eventually receives the event, or the publisher
+    /// is notified of the miss. The property applies only to the events of correct publishers, but it includes
+    /// subscribers that crash permanently.
     #[must_use]
     pub fn or_publisher_told() -> Self {
         EverySubscriberNotified {
@@ -45,61 +47,61 @@ impl EverySubscriberNotified {
         }
     }
 
-    fn on_notice(&mut self, node: NodeId, said: &Notice, moment: Moment) {
+    fn on_notice(&mut self, node: NodeId, said: &Indication, moment: Moment) {
         match said {
-            Notice::Subscribed(pattern) => {
+            Indication::Subscribed(pattern) => {
                 if !self.leaving.contains_key(&(node, pattern.clone())) {
                     let own = self.subscriptions.entry(node).or_default();
                     own.insert(pattern.clone());
                 }
             }
-            Notice::Unsubscribed(pattern) => {
+            Indication::Unsubscribed(pattern) => {
                 let name = (node, pattern.clone());
                 if let Some(open) = self.leaving.remove(&name).filter(|open| *open > 1) {
                     self.leaving.insert(name, open - 1);
                 }
             }
-            Notice::Published { id, topic } => {
+            Indication::Published { id, topic } => {
                 self.unanswered.insert(*id);
                 for (subscriber, patterns) in &self.subscriptions {
                     if patterns.iter().any(|pattern| pattern.matches(topic)) {
                         let name = (*id, *subscriber);
-                        self.owed.owe(name, moment, *subscriber, topic.clone());
+                        self.owed.add(name, moment, *subscriber, topic.clone());
                     }
                 }
             }
-            Notice::Accepted(id) => {
+            Indication::Accepted(id) => {
                 self.unanswered.remove(id);
             }
-            Notice::Notified { id, .. } => {
+            Indication::Notified { id, .. } => {
                 self.notified += u64::from(self.owed.discharge(&(*id, node), moment));
             }
-            Notice::Missed { id, node } => {
+            Indication::Missed { id, node } => {
                 if self.or_told {
                     self.notified += u64::from(self.owed.discharge(&(*id, *node), moment));
                 }
             }
-            Notice::Refused(refused) => {
+            Indication::Refused(refused) => {
                 self.unanswered.remove(refused);
                 self.owed.retain(|(id, _), _| id != refused);
             }
-            Notice::Watching(_) => (),
+            Indication::Watching(_) => (),
         }
     }
 
-    /// A client wants to hear of these topics no longer. Whether it hears of what is under way is all the same from now on, unless
-    /// another of its subscriptions is about that, too.
-    fn on_leave(&mut self, node: NodeId, pattern: &Pattern) {
+    /// Ends a subscription and cancels its pending notifications, unless another subscription of the client also
+    /// matches them.
+    fn on_leave(&mut self, node: NodeId, pattern: &TopicFilter) {
         *self.leaving.entry((node, pattern.clone())).or_default() += 1;
         if let Some(own) = self.subscriptions.get_mut(&node) {
             own.remove(pattern);
             self.owed.retain(|_, owed| {
-                owed.node != node || own.iter().any(|pattern| pattern.matches(&owed.note))
+                owed.node != node || own.iter().any(|pattern| pattern.matches(&owed.data))
             });
         }
     }
 
-    /// A client has forgotten what was not answered.
+    /// Discards the pending unsubscribe requests and the unconfirmed events of a client that has lost its state.
     fn forget(&mut self, client: NodeId) {
         self.leaving.retain(|(node, _), _| *node != client);
         let unanswered = &self.unanswered;
@@ -110,38 +112,40 @@ impl EverySubscriberNotified {
 }
 
 impl Property<PubSub> for EverySubscriberNotified {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, PubSub>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, PubSub>) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match *fact {
-            Fact::Indicated(node, _) if self.failures.has_failed(node) => (),
-            Fact::Indicated(node, said) => self.on_notice(node, said, moment),
-            Fact::Requested(node, Demand::Unsubscribe(pattern)) => self.on_leave(node, pattern),
-            Fact::Crashed(node) => self.forget(node),
-            Fact::Failed(node) | Fact::Excused(node) => {
+            Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
+            Observation::Indicated(node, said) => self.on_notice(node, said, moment),
+            Observation::Requested(node, Request::Unsubscribe(pattern)) => {
+                self.on_leave(node, pattern)
+            }
+            Observation::Crashed(node) => self.forget(node),
+            Observation::Byzantine(node) | Observation::Excluded(node) => {
                 self.forget(node);
-                self.owed.forgive(node);
+                self.owed.cancel_for_node(node);
                 self.subscriptions.remove(&node);
             }
-            Fact::Disrupted(until) => self.owed.suspend(moment, until),
-            Fact::Requested(..)
-            | Fact::Omitted(_)
-            | Fact::Recovered(_)
-            | Fact::Healed
-            | Fact::Away(_) => (),
+            Observation::Disrupted(until) => self.owed.suspend(moment, until),
+            Observation::Requested(..)
+            | Observation::Omitted(_)
+            | Observation::Recovered(_)
+            | Observation::Healed
+            | Observation::Away(_) => (),
         }
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let failures = &self.failures;
         self.owed.retain(|(id, _), owed| match self.or_told {
             true => failures.is_correct(id.producer.node),
             false => failures.is_correct(owed.node),
         });
-        let held = Finding::held(self.notified, "notice");
+        let held = CheckResult::held(self.notified, "notice");
         self.owed
-            .settle(end, "notice", held, |(id, node), _, fate| {
-                let fate = fate.told("heard of it", "did not hear of it");
+            .finish(end, "notice", held, |(id, node), _, fate| {
+                let fate = fate.describe("received it", "did not receive it");
                 format!("{id} was published, and node {} {fate}", node.0)
             })
     }

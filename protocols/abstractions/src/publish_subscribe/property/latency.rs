@@ -1,51 +1,53 @@
-//! How long it takes until subscribers hear of an event: a figure, which promises nothing.
+//! Metrics for notifications: their latency and their number.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
 
-use sim_core::kernel::distribution::Distribution;
+use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{
-    End, Fact, Finding, Measure, Metric, Moment, Property, Quantity, Violation,
+    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
+    Violation,
 };
 use sim_core::kernel::time::SimTime;
 
-use crate::messaging::{MessageId, Producing};
-use crate::publish_subscribe::port::{Notice, PubSub};
-use crate::seen::Seen;
+use crate::messaging::{MessageId, ProducerId};
+use crate::publish_subscribe::port::{Indication, PubSub};
+use crate::seen::SeenSet;
 
-/// The observer. A client hears of an event once: what it says again is a copy, or comes from its journal.
+/// An observer that measures the time from publishing an event until each subscriber receives it. Only the first
+/// notification at each client counts. Later ones are duplicates or are replayed from its journal.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Latency {
     published: BTreeMap<MessageId, SimTime>,
-    /// Who has heard of the events of whom.
-    heard: Seen<(NodeId, Producing)>,
-    times: Distribution,
+    /// The events that each subscriber has received from each publisher.
+    heard: SeenSet<(NodeId, ProducerId)>,
+    times: Histogram,
     notices: u64,
 }
 
 impl Latency {
-    /// What it finds.
+    /// The metrics that this observer reports.
     pub const METRICS: &'static [Metric] = &[
-        Metric::times(
+        Metric::durations(
             "notice_latency",
-            "time from the publishing of an event until a subscriber hears of it",
+            "time from publishing an event until a subscriber receives it",
         ),
         Metric::number(
             "notices",
-            "how often a client has heard of an event, copies aside",
+            "number of events that subscribers received, excluding duplicates",
         ),
     ];
 }
 
 impl Property<PubSub> for Latency {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, PubSub>) -> Result<(), Violation> {
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, PubSub>) -> Result<(), Violation> {
         match fact {
-            Fact::Indicated(_, Notice::Published { id, .. }) => {
+            Observation::Indicated(_, Indication::Published { id, .. }) => {
                 self.published.insert(*id, moment.at);
             }
-            Fact::Indicated(node, Notice::Notified { id, .. }) => {
-                let is_new = self.heard.insert_from((*node, id.producer), id.number);
+            Observation::Indicated(node, Indication::Notified { id, .. }) => {
+                let is_new = self.heard.insert_from((*node, id.producer), id.seq);
                 self.notices += u64::from(is_new);
                 if let Some(published) = self.published.get(id).filter(|_| is_new) {
                     self.times.add(*published, moment);
@@ -56,15 +58,15 @@ impl Property<PubSub> for Latency {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::Measured(vec![
-            Measure {
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::Measured(vec![
+            Measurement {
                 name: "notice_latency",
-                quantity: Quantity::Times(self.times.clone()),
+                value: MeasuredValue::Durations(self.times.clone()),
             },
-            Measure {
+            Measurement {
                 name: "notices",
-                quantity: Quantity::Count(self.notices),
+                value: MeasuredValue::Count(self.notices),
             },
         ])
     }

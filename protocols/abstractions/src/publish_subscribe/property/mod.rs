@@ -1,4 +1,4 @@
-//! What publish and subscribe promises, and who checks it.
+//! Publish/subscribe properties and their checkers.
 
 mod every_subscriber_notified;
 mod latency;
@@ -9,7 +9,7 @@ mod tests;
 
 use alloc::boxed::Box;
 
-use sim_core::kernel::property::{About, Kind, Property};
+use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
 
 use super::port::PubSub;
 pub use every_subscriber_notified::EverySubscriberNotified;
@@ -17,31 +17,31 @@ pub use latency::Latency;
 pub use no_duplicate_notice::NoDuplicateNotice;
 pub use no_unwanted_notice::NoUnwantedNotice;
 
-/// The properties that can be asked of it.
-pub const ASKABLE: &[About] = &[
-    About::new(
+/// The properties that a scenario can assert for publish/subscribe.
+pub const ASKABLE: &[PropertyInfo] = &[
+    PropertyInfo::new(
         "every_subscriber_notified",
-        Kind::Liveness,
-        "If an event is published when a client has subscribed to its topic, the client eventually hears of it, unless it is down for good.",
+        PropertyKind::Liveness,
+        "A client that is subscribed when an event is published eventually receives it, unless the client crashes permanently.",
     ),
-    About::new(
+    PropertyInfo::new(
         "every_miss_told",
-        Kind::Liveness,
-        "If a client has subscribed to the topic of an event, the client eventually hears of it, or the publisher hears that it has not.",
+        PropertyKind::Liveness,
+        "A subscribed client eventually receives each event, or the publisher is notified that it did not.",
     ),
-    About::new(
+    PropertyInfo::new(
         "no_duplicate_notice",
-        Kind::Safety,
-        "No client hears of an event twice; what it says again in the instant of its recovery is its journal, and does not count.",
+        PropertyKind::Safety,
+        "No client receives an event twice. Repeating a journal entry at recovery does not count.",
     ),
-    About::new(
+    PropertyInfo::new(
         "no_unwanted_notice",
-        Kind::Safety,
-        "No client hears of a topic that it has never asked for.",
+        PropertyKind::Safety,
+        "No client receives an event on a topic that it never subscribed to.",
     ),
 ];
 
-/// The checker of the property `name`, if there is one.
+/// Returns the checker for the property `name`, or `None` if the name is unknown.
 #[must_use]
 pub fn checker(name: &str) -> Option<Box<dyn Property<PubSub>>> {
     Some(match name {

@@ -1,38 +1,46 @@
-//! No unwanted notice: nobody hears of what it has never asked for.
+//! The `no_unwanted_notice` property.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 
-use crate::publish_subscribe::port::{Demand, Notice, PubSub};
-use crate::publish_subscribe::{Pattern, Watch};
+use crate::publish_subscribe::port::{Indication, PubSub, Request};
+use crate::publish_subscribe::{TopicFilter, Watch};
 
-/// The checker. A subscription that has ended is one that was asked for: its last events may be under way.
+/// Checks that a client receives an event only if it previously requested a subscription or a watch that matches the
+/// event's topic.
+///
+/// Canceled subscriptions also count, because their last events may still be in flight.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct NoUnwantedNotice {
     failures: FailurePattern,
-    asked: BTreeMap<NodeId, BTreeSet<Pattern>>,
+    asked: BTreeMap<NodeId, BTreeSet<TopicFilter>>,
     notices: u64,
 }
 
 impl Property<PubSub> for NoUnwantedNotice {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, PubSub>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, PubSub>) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match *fact {
-            Fact::Requested(
+            Observation::Requested(
                 node,
-                Demand::Subscribe(pattern) | Demand::Watch(Watch { pattern, .. }),
+                Request::Subscribe(pattern) | Request::Watch(Watch { pattern, .. }),
             ) => {
                 self.asked.entry(node).or_default().insert(pattern.clone());
             }
-            Fact::Indicated(node, Notice::Notified { id, topic })
-                if !self.failures.has_failed(node) =>
+            Observation::Indicated(node, Indication::Notified { id, topic })
+                if !self.failures.is_untrusted(node) =>
             {
                 let asked = self.asked.get(&node).into_iter().flatten();
                 if !asked.into_iter().any(|pattern| pattern.matches(topic)) {
-                    let what = format!("node {} heard of {id} {topic}, and had not asked", node.0);
+                    let what = format!(
+                        "node {} received {id} {topic} without a subscription",
+                        node.0
+                    );
                     return Err(Violation::new(moment, &[node], what));
                 }
                 self.notices += 1;
@@ -42,7 +50,7 @@ impl Property<PubSub> for NoUnwantedNotice {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.notices, "notice")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.notices, "notice")
     }
 }

@@ -1,54 +1,63 @@
-//! Each checker is shown what breaks its promise, and no other.
+//! Tests that each checker detects violations of exactly one property.
 
 use alloc::vec::Vec;
 use core::slice;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{Fact, Finding, Moment, Property, Quantity};
-use sim_core::kernel::time::{SimTime, Span};
+use sim_core::kernel::property::{CheckResult, MeasuredValue, Moment, Observation, Property};
+use sim_core::kernel::time::{SimDuration, SimTime};
 
 use super::{ASKABLE, Latency, checker};
-use crate::broken::{broken, end};
 use crate::messaging::MessageId;
-use crate::publish_subscribe::port::{Demand, Notice, PubSub};
-use crate::publish_subscribe::{Pattern, Topic};
+use crate::publish_subscribe::port::{Indication, PubSub, Request};
+use crate::publish_subscribe::{Topic, TopicFilter};
+use crate::test_support::{run_end, violated_properties};
 
-/// Nobody has heard of an event that somebody has subscribed to, nor of that.
+/// The properties that are violated if a subscriber misses an event and the publisher is not notified of the miss.
 const MISSED: [&str; 2] = ["every_subscriber_notified", "every_miss_told"];
 
-/// Node 3 publishes; node 1 subscribes.
+/// The publisher. Node 1 is the subscriber.
 const PUBLISHER: NodeId = NodeId(3);
 const SUBSCRIBER: NodeId = NodeId(1);
 
-fn published(number: u32, topic: &str) -> (NodeId, Notice) {
-    let (id, topic) = (MessageId::first_life(PUBLISHER, number), Topic::from(topic));
-    (PUBLISHER, Notice::Published { id, topic })
+fn published(number: u32, topic: &str) -> (NodeId, Indication) {
+    let (id, topic) = (
+        MessageId::in_first_incarnation(PUBLISHER, number),
+        Topic::from(topic),
+    );
+    (PUBLISHER, Indication::Published { id, topic })
 }
 
-fn notified(number: u32, topic: &str) -> (NodeId, Notice) {
-    let (id, topic) = (MessageId::first_life(PUBLISHER, number), Topic::from(topic));
-    (SUBSCRIBER, Notice::Notified { id, topic })
+fn notified(number: u32, topic: &str) -> (NodeId, Indication) {
+    let (id, topic) = (
+        MessageId::in_first_incarnation(PUBLISHER, number),
+        Topic::from(topic),
+    );
+    (SUBSCRIBER, Indication::Notified { id, topic })
 }
 
-fn subscribed(pattern: &str) -> (NodeId, Notice) {
-    (SUBSCRIBER, Notice::Subscribed(Pattern(pattern.into())))
+fn subscribed(pattern: &str) -> (NodeId, Indication) {
+    (
+        SUBSCRIBER,
+        Indication::Subscribed(TopicFilter(pattern.into())),
+    )
 }
 
-const fn says((node, said): &(NodeId, Notice)) -> Fact<'_, PubSub> {
-    Fact::Indicated(*node, said)
+const fn says((node, said): &(NodeId, Indication)) -> Observation<'_, PubSub> {
+    Observation::Indicated(*node, said)
 }
 
-const fn asks(demand: &Demand) -> Fact<'_, PubSub> {
-    Fact::Requested(SUBSCRIBER, demand)
+const fn asks(demand: &Request) -> Observation<'_, PubSub> {
+    Observation::Requested(SUBSCRIBER, demand)
 }
 
-/// The properties that are violated if this is said, to somebody who has subscribed to `a/#`.
-fn violated(told: &[(NodeId, Notice)]) -> Vec<&'static str> {
-    let demand = Demand::Subscribe(Pattern("a/#".into()));
+/// Returns the properties that `history` violates if the subscriber has subscribed to `a/#`.
+fn violated(told: &[(NodeId, Indication)]) -> Vec<&'static str> {
+    let demand = Request::Subscribe(TopicFilter("a/#".into()));
     let subscribed = subscribed("a/#");
     let mut all = Vec::from([asks(&demand), says(&subscribed)]);
     all.extend(told.iter().map(says));
-    broken(ASKABLE, checker, &all)
+    violated_properties(ASKABLE, checker, &all)
 }
 
 #[test]
@@ -66,32 +75,35 @@ fn each_broken_promise_is_seen_by_its_checker_alone() {
 
 #[test]
 fn a_publisher_can_be_told_who_has_not_heard_of_its_event() {
-    let (id, node) = (MessageId::first_life(PUBLISHER, 0), SUBSCRIBER);
-    let told = (PUBLISHER, Notice::Missed { id, node });
+    let (id, node) = (MessageId::in_first_incarnation(PUBLISHER, 0), SUBSCRIBER);
+    let told = (PUBLISHER, Indication::Missed { id, node });
     let missed = violated(&[published(0, "a/b"), told]);
     assert_eq!(missed, ["every_subscriber_notified"]);
 }
 
-/// Who leaves one topic wants to hear of the others as before.
+/// Canceling one subscription does not affect the others.
 #[test]
 fn whoever_unsubscribes_may_miss_what_nothing_else_asks_for() {
     let leaves = |pattern: &str| {
-        let demand = Demand::Unsubscribe(Pattern(pattern.into()));
+        let demand = Request::Unsubscribe(TopicFilter(pattern.into()));
         let told = [subscribed("a"), subscribed("b"), published(0, "a")];
         let mut all: Vec<_> = told.iter().map(says).collect();
         all.push(asks(&demand));
-        broken(ASKABLE, checker, &all)
+        violated_properties(ASKABLE, checker, &all)
     };
     assert_eq!(leaves("a"), [""; 0]);
     assert_eq!(leaves("b"), MISSED);
 }
 
-/// A client makes one demand after the other: it may want to leave before it hears that it is there.
+/// A client can request to unsubscribe before its subscription is confirmed.
 #[test]
 fn a_subscription_that_is_to_end_is_none() {
-    let pattern = || Pattern("a".into());
-    let (comes, leaves) = (Demand::Subscribe(pattern()), Demand::Unsubscribe(pattern()));
-    let left = (SUBSCRIBER, Notice::Unsubscribed(pattern()));
+    let pattern = || TopicFilter("a".into());
+    let (comes, leaves) = (
+        Request::Subscribe(pattern()),
+        Request::Unsubscribe(pattern()),
+    );
+    let left = (SUBSCRIBER, Indication::Unsubscribed(pattern()));
     let (there, event) = (subscribed("a"), published(0, "a"));
     let early = [
         asks(&comes),
@@ -100,7 +112,7 @@ fn a_subscription_that_is_to_end_is_none() {
         says(&event),
         says(&left),
     ];
-    assert_eq!(broken(ASKABLE, checker, &early), [""; 0]);
+    assert_eq!(violated_properties(ASKABLE, checker, &early), [""; 0]);
     let late = [
         asks(&comes),
         asks(&leaves),
@@ -108,7 +120,7 @@ fn a_subscription_that_is_to_end_is_none() {
         says(&left),
         says(&event),
     ];
-    assert_eq!(broken(ASKABLE, checker, &late), [""; 0]);
+    assert_eq!(violated_properties(ASKABLE, checker, &late), [""; 0]);
     let again = [
         asks(&comes),
         asks(&leaves),
@@ -118,25 +130,25 @@ fn a_subscription_that_is_to_end_is_none() {
         says(&there),
         says(&event),
     ];
-    let missed = broken(ASKABLE, checker, &again);
+    let missed = violated_properties(ASKABLE, checker, &again);
     assert_eq!(missed, MISSED);
 }
 
-/// What a client says again when it recovers took no time.
+/// A notification that a client repeats at recovery adds no latency sample.
 #[test]
 fn the_latency_of_a_notice_counts_once() {
     let told = [published(0, "a"), notified(0, "a"), notified(0, "a")];
     let mut latency = Latency::default();
     for (said, event) in told.iter().zip(1..) {
-        let at = SimTime::ZERO.after(Span::from_millis(event));
-        let seen = latency.see(Moment { at, event }, &says(said));
-        assert!(seen.is_ok(), "it promises nothing");
+        let at = SimTime::ZERO.after(SimDuration::from_millis(event));
+        let seen = latency.observe(Moment { at, event }, &says(said));
+        assert!(seen.is_ok(), "an observer never reports a violation");
     }
-    let Finding::Measured(found) = latency.finish(&end()) else {
-        panic!("it measures");
+    let CheckResult::Measured(found) = latency.finish(&run_end()) else {
+        panic!("expected measurements");
     };
-    let Quantity::Times(times) = &found[0].quantity else {
-        panic!("it measures times");
+    let MeasuredValue::Durations(times) = &found[0].value else {
+        panic!("expected a histogram of durations");
     };
     assert_eq!(times.count(), 1);
 }

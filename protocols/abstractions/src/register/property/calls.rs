@@ -1,33 +1,37 @@
-//! Pairs responses with requests. A response answers the oldest pending read, or the oldest pending write of its value.
+//! Matches register responses to their invocations.
+//!
+//! A response completes the process's oldest pending read, or its oldest pending write of the same value.
 
 use alloc::collections::{BTreeMap, VecDeque};
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{Fact, FailurePattern, Moment};
+use sim_core::kernel::property::{FailurePattern, Moment, Observation};
 
-use crate::register::port::{Operation, Register, Reply};
+use crate::register::port::{Register, RegisterOperation, Reply};
 
-/// Turns facts into calls that begin and end. Nothing is asked of a process that has failed, and who crashes has forgotten what it
-/// was asked for.
+/// A tracker of the pending operations of each process.
+///
+/// A crash discards the pending operations of the process. Operations of Byzantine or excluded processes never
+/// complete.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Calls<V> {
     failures: FailurePattern,
     open: BTreeMap<NodeId, VecDeque<Call<V>>>,
-    /// How many there were.
+    /// The number of operations invoked so far.
     begun: u32,
 }
 
-/// One operation.
+/// An invoked read or write.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Call<V> {
-    /// Its place among all, from 1.
+    /// The operation's position in the invocation order of all processes, starting at 1.
     pub(super) number: u32,
-    pub(super) operation: Operation<V>,
+    pub(super) operation: RegisterOperation<V>,
     pub(super) since: Moment,
 }
 
-/// What a fact says about calls.
+/// The invocation or response that an observation represents, if any.
 pub(super) enum Step<'a, V> {
     Begun(Call<V>),
     Ended(Call<V>, &'a Reply<V>),
@@ -48,35 +52,39 @@ impl<V: Payload> Calls<V> {
     pub(super) fn see<'a, G: Guarantee>(
         &mut self,
         moment: Moment,
-        fact: &Fact<'a, Register<V, G>>,
+        fact: &Observation<'a, Register<V, G>>,
     ) -> Step<'a, V> {
-        self.failures.see(moment, fact);
+        self.failures.observe(moment, fact);
         match fact {
-            Fact::Requested(node, Operation::Read) if self.has_failed(*node) => Step::Other,
-            Fact::Requested(node, operation) => {
+            Observation::Requested(node, RegisterOperation::Read) if self.has_failed(*node) => {
+                Step::Other
+            }
+            Observation::Requested(node, operation) => {
                 self.begun += 1;
                 let call = Call {
                     number: self.begun,
                     operation: (*operation).clone(),
                     since: moment,
                 };
-                // The write of a Byzantine process may take effect, but its response means nothing.
+                // A write by a Byzantine process may take effect, but its response cannot be trusted.
                 if !self.has_failed(*node) {
                     self.open.entry(*node).or_default().push_back(call.clone());
                 }
                 Step::Begun(call)
             }
-            Fact::Indicated(node, reply) => {
+            Observation::Indicated(node, reply) => {
                 let answers = |call: &Call<V>| match (&call.operation, *reply) {
-                    (Operation::Write(asked), Reply::Wrote(value)) => asked == value,
-                    (Operation::Read, Reply::Value(_)) => true,
+                    (RegisterOperation::Write(asked), Reply::Wrote(value)) => asked == value,
+                    (RegisterOperation::Read, Reply::Value(_)) => true,
                     _ => false,
                 };
                 let open = self.open.get_mut(node);
                 let call = open.and_then(|calls| calls.remove(calls.iter().position(answers)?));
                 call.map_or(Step::Other, |call| Step::Ended(call, *reply))
             }
-            Fact::Crashed(node) | Fact::Failed(node) | Fact::Excused(node) => {
+            Observation::Crashed(node)
+            | Observation::Byzantine(node)
+            | Observation::Excluded(node) => {
                 self.open.remove(node);
                 Step::Other
             }
@@ -84,12 +92,12 @@ impl<V: Payload> Calls<V> {
         }
     }
 
-    /// Returns whether a process is Byzantine, so that its calls never end.
+    /// Returns whether the process is Byzantine or excluded. Its operations never complete.
     pub(super) fn has_failed(&self, node: NodeId) -> bool {
-        self.failures.has_failed(node)
+        self.failures.is_untrusted(node)
     }
 
-    /// Since when the oldest call that is not over is under way, or `now`.
+    /// Returns the invocation time of the oldest pending operation, or `now` if none is pending.
     pub(super) fn oldest(&self, now: Moment) -> Moment {
         let first = |calls: &VecDeque<Call<V>>| calls.front().map(|call| call.since);
         self.open.values().filter_map(first).min().unwrap_or(now)

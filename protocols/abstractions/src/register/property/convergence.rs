@@ -1,11 +1,4 @@
-//! Convergence: after the last write all correct processes show the same.
-//!
-//! The obligation arises with the last request to write and is discharged when the contents of all correct processes are
-//! equal; that was late if one of them changed after the deadline. What a process showed before it crashed it does not show any
-//! more, and who joined after the last write need not show anything.
-//!
-//! A restart erases the content of a process, so its deadline restarts when it recovers. Different contents are a violation once the
-//! deadlines of all correct processes have passed.
+//! The convergence property of a replicated register.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -13,25 +6,37 @@ use alloc::vec::Vec;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
-use sim_core::kernel::summary::nodes;
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
+use sim_core::kernel::summary::node_list;
 use sim_core::kernel::time::SimTime;
 
 use super::shown;
-use crate::register::port::{Operation, Register, Reply};
+use crate::register::port::{Register, RegisterOperation, Reply};
 
-/// The checker.
+/// A checker for convergence: after the last write request, all correct processes eventually hold the same content.
+///
+/// The property covers the correct processes that have been members since the last write request. Each of them has a
+/// deadline, which is measured from that request. A crash erases the content of a process, so its deadline starts again
+/// when it recovers.
+///
+/// The property is violated in two cases:
+///
+/// * The contents still differ after all deadlines have passed, or when the system is idle.
+/// * The contents are equal, but a process changed its content after its deadline.
 #[derive(Clone, Debug, Hash)]
 pub struct Convergence<V> {
     nodes: u32,
     failures: FailurePattern,
     last_write: Option<Moment>,
-    /// What each process shows, and since when; nothing at first.
+    /// The current content of each process and the time of its last change. A process without an entry has empty
+    /// content.
     contents: BTreeMap<NodeId, (Vec<V>, Moment)>,
 }
 
 impl<V: Payload> Convergence<V> {
-    /// For so many replicas.
+    /// Creates a checker for `nodes` replicas.
     #[must_use]
     pub const fn new(nodes: u32) -> Self {
         Convergence {
@@ -42,13 +47,14 @@ impl<V: Payload> Convergence<V> {
         }
     }
 
-    /// Who has to show what was written last.
+    /// Returns the processes that must converge: the correct ones that have been members since the last write request.
     fn bound(&self) -> impl Iterator<Item = NodeId> + '_ {
         let since = self.last_write.into_iter();
-        since.flat_map(|since| self.failures.bound_since(self.nodes, since))
+        since.flat_map(|since| self.failures.correct_members_since(self.nodes, since))
     }
 
-    /// These processes by what they show: the largest camp first, among equals that of the smallest process.
+    /// Groups the processes that must converge by content. Larger groups come first, and the lowest node ID breaks
+    /// ties.
     fn camps(&self) -> Vec<(&[V], Vec<NodeId>)> {
         let mut camps = BTreeMap::<&[V], Vec<NodeId>>::new();
         for node in self.bound() {
@@ -60,14 +66,14 @@ impl<V: Payload> Convergence<V> {
         camps
     }
 
-    /// Returns the time from which a node's deadline counts. A restart erases its content.
+    /// Returns the start of a node's deadline: the last write request or the node's last recovery, whichever is later.
     fn start(&self, node: NodeId, write: Moment) -> SimTime {
-        let recovered = self.failures.recovered(node);
+        let recovered = self.failures.last_recovery(node);
         recovered.map_or(write.at, |recovered| recovered.at.max(write.at))
     }
 
-    /// Returns the last change that a node made after its deadline.
-    fn late_change(&self, end: &End, write: Moment) -> Option<(Moment, NodeId)> {
+    /// Returns the latest content change that occurred after the deadline of its node, if any.
+    fn late_change(&self, end: &RunEnd, write: Moment) -> Option<(Moment, NodeId)> {
         self.bound()
             .filter_map(|node| Some((self.contents.get(&node)?.1, node)))
             .filter(|(changed, node)| changed.at > end.deadline(self.start(*node, write)))
@@ -76,14 +82,20 @@ impl<V: Payload> Convergence<V> {
 }
 
 impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Convergence<V> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Register<V, G>>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Register<V, G>>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match fact {
-            Fact::Requested(_, Operation::Write(_)) => self.last_write = Some(moment),
-            Fact::Indicated(node, Reply::Changed(content)) => {
+            Observation::Requested(_, RegisterOperation::Write(_)) => {
+                self.last_write = Some(moment)
+            }
+            Observation::Indicated(node, Reply::Changed(content)) => {
                 self.contents.insert(*node, (content.clone(), moment));
             }
-            Fact::Crashed(node) => {
+            Observation::Crashed(node) => {
                 self.contents.remove(node);
             }
             _ => (),
@@ -91,35 +103,35 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Convergence<V> {
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let camps = self.camps();
         let (Some(since), Some(((content, most), others))) = (self.last_write, camps.split_first())
         else {
-            return Finding::NotExercised;
+            return CheckResult::NotExercised;
         };
         let content = shown(content);
         let Some((different, by)) = others.first() else {
             return match self.late_change(end, since) {
                 Some((Moment { at, .. }, node)) => {
                     let what = format!("node {} showed {content} only at {at}ms", node.0);
-                    Finding::Violated(Violation::new(since, &[node], what))
+                    CheckResult::Violated(Violation::new(since, &[node], what))
                 }
-                _ => Finding::Held(format!("{} correct nodes show {content}", most.len())),
+                _ => CheckResult::Held(format!("{} correct nodes show {content}", most.len())),
             };
         };
         let what = format!(
             "{} still showed {content} and {} {}",
-            nodes(most),
-            nodes(by),
+            node_list(most),
+            node_list(by),
             shown(different)
         );
         if !self
             .bound()
             .all(|node| end.is_final(self.start(node, since)))
         {
-            return Finding::Pending(format!("{what} when the run ended"));
+            return CheckResult::Pending(format!("{what} when the run ended"));
         }
         let nodes: Vec<_> = others.iter().flat_map(|(_, camp)| camp).copied().collect();
-        Finding::Violated(Violation::new(since, &nodes, what))
+        CheckResult::Violated(Violation::new(since, &nodes, what))
     }
 }

@@ -1,6 +1,7 @@
-//! Atomicity (NNAR2): each operation seems to take effect at one instant between its beginning and its end.
+//! The atomicity (linearizability) property of a register.
 //!
-//! A register is a service with two calls, so it is judged by the checker of [remote calls](crate::rpc::property::Linearizability).
+//! A register is a service with two operations, so this module delegates to the [RPC
+//! checker](crate::rpc::property::Linearizability).
 
 use core::marker::PhantomData;
 
@@ -11,19 +12,19 @@ use alloc::vec::Vec;
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use sim_core::kernel::time::LocalTime;
 
 use super::calls::{Calls, Step};
-use crate::register::port::{Operation, Register, Reply};
+use crate::register::port::{Register, RegisterOperation, Reply};
 use crate::rpc::property::Linearizability as OfCalls;
-use crate::rpc::{Key, Outcome, Progress, Rpc, Service};
+use crate::rpc::{CallEvent, CallOutcome, IdempotencyKey, Rpc, Service};
 
-/// One register that nobody replicates.
+/// The sequential specification of a register: a read returns the last value written.
 #[derive(Debug)]
 pub struct Cell<V>(PhantomData<fn() -> V>);
 
-// Derived, these would ask the same of the values.
+// These traits are implemented by hand because deriving them would add bounds on `V`.
 impl<V> Clone for Cell<V> {
     fn clone(&self) -> Self {
         Cell(PhantomData)
@@ -49,36 +50,40 @@ impl<V> core::hash::Hash for Cell<V> {
 }
 
 impl<V: Payload> Service for Cell<V> {
-    type Request = Operation<V>;
+    type Request = RegisterOperation<V>;
     type Reply = Reply<V>;
     type State = Vec<V>;
 
-    fn apply(content: &mut Vec<V>, request: &Operation<V>, _: LocalTime) -> Reply<V> {
+    fn apply(content: &mut Vec<V>, request: &RegisterOperation<V>, _: LocalTime) -> Reply<V> {
         match request {
-            Operation::Write(value) => {
+            RegisterOperation::Write(value) => {
                 *content = vec![value.clone()];
                 Reply::Wrote(value.clone())
             }
-            Operation::Read => Reply::Value(content.clone()),
+            RegisterOperation::Read => Reply::Value(content.clone()),
         }
     }
 
-    fn reads(request: &Operation<V>) -> bool {
-        *request == Operation::Read
+    fn is_read_only(request: &RegisterOperation<V>) -> bool {
+        *request == RegisterOperation::Read
     }
 }
 
-/// The checker.
+/// A checker for atomicity (NNAR2): every operation appears to take effect at a single instant between its invocation
+/// and its response.
+///
+/// A write that never completes may take effect at any time after its invocation, or not at all.
 #[derive(Clone, Debug, Hash)]
 pub struct Linearizability<V: Payload> {
     calls: Calls<V>,
     checker: OfCalls<Cell<V>>,
-    /// The last write that was answered, and that of the time when each pending read began.
+    /// The last completed write. For each pending read, `written_before_read` holds the value that this field had when
+    /// the read was invoked. A violation cites that write as the conflicting event.
     written: Option<Written<V>>,
     known: BTreeMap<(NodeId, u32), Written<V>>,
 }
 
-/// When a write was answered, and what it wrote.
+/// The completion time and the value of a write.
 type Written<V> = (Moment, V);
 
 impl<V: Payload> Default for Linearizability<V> {
@@ -88,7 +93,7 @@ impl<V: Payload> Default for Linearizability<V> {
 }
 
 impl<V: Payload> Linearizability<V> {
-    /// For any number of processes.
+    /// Creates a checker for any number of processes.
     #[must_use]
     pub const fn new() -> Self {
         Linearizability {
@@ -103,37 +108,44 @@ impl<V: Payload> Linearizability<V> {
         &mut self,
         moment: Moment,
         node: NodeId,
-        progress: Progress<Operation<V>, Reply<V>>,
+        progress: CallEvent<RegisterOperation<V>, Reply<V>>,
     ) -> Result<(), Violation> {
         let said = Either::Left(progress);
-        let fact = Fact::<Rpc<Cell<V>>>::Indicated(node, &said);
-        self.checker.see(moment, &fact)
+        let fact = Observation::<Rpc<Cell<V>>>::Indicated(node, &said);
+        self.checker.observe(moment, &fact)
     }
 }
 
 impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Linearizability<V> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Register<V, G>>) -> Result<(), Violation> {
-        let key = |client, number| Key {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Register<V, G>>,
+    ) -> Result<(), Violation> {
+        let key = |client, seq| IdempotencyKey {
             client,
             incarnation: 0,
-            number,
+            seq,
             part: 0,
         };
         let step = self.calls.see(moment, fact);
-        let (Fact::Requested(node, _) | Fact::Indicated(node, _)) = *fact else {
-            // The checker of calls ignores a Byzantine client, whose later writes may still take effect.
+        let (Observation::Requested(node, _) | Observation::Indicated(node, _)) = *fact else {
+            // The RPC checker would ignore a Byzantine client, but its later writes may still take effect. Report a
+            // crash instead.
             let fault = match *fact {
-                Fact::Failed(node) | Fact::Excused(node) => Some(Fact::Crashed(node)),
-                _ => fact.through(|_| None, |_| None),
+                Observation::Byzantine(node) | Observation::Excluded(node) => {
+                    Some(Observation::Crashed(node))
+                }
+                _ => fact.project(|_| None, |_| None),
             };
-            return fault.map_or(Ok(()), |fault| self.checker.see(moment, &fault));
+            return fault.map_or(Ok(()), |fault| self.checker.observe(moment, &fault));
         };
         let (progress, missed) = match step {
             Step::Begun(call) => {
-                if let (Operation::Read, Some(written)) = (&call.operation, &self.written) {
+                if let (RegisterOperation::Read, Some(written)) = (&call.operation, &self.written) {
                     self.known.insert((node, call.number), written.clone());
                 }
-                let progress = Progress::Begun {
+                let progress = CallEvent::Begun {
                     key: key(node, call.number),
                     request: call.operation,
                     deadline: None,
@@ -150,9 +162,9 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Linearizability<V> {
                     Reply::Value(content) => known.filter(|(_, value)| !content.contains(value)),
                     Reply::Changed(_) => None,
                 };
-                let progress = Progress::Ended {
+                let progress = CallEvent::Ended {
                     key: key(node, call.number),
-                    outcome: Outcome::Success(reply.clone()),
+                    outcome: CallOutcome::Success(reply.clone()),
                     attempts: 1,
                 };
                 (progress, missed.map(|(at, _)| at))
@@ -161,16 +173,17 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Linearizability<V> {
         };
         let mut judged = self.say(moment, node, progress);
         if self.calls.has_failed(node) {
-            // No response will come, as after a crash.
-            judged = judged.and_then(|()| self.checker.see(moment, &Fact::Crashed(node)));
+            // This operation will never complete, so treat it like one that a crash interrupted.
+            judged =
+                judged.and_then(|()| self.checker.observe(moment, &Observation::Crashed(node)));
         }
         judged.map_err(|violation| Violation {
-            before: violation.before.or(missed),
+            conflicts_with: violation.conflicts_with.or(missed),
             ..violation
         })
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
         self.checker.finish(end)
     }
 }

@@ -1,16 +1,17 @@
-//! What can be measured at a register: how many reads are stale.
+//! Register metrics: the fraction of stale reads.
 
 use alloc::vec::Vec;
 
 use sim_core::kernel::port::{Guarantee, Payload};
 use sim_core::kernel::property::{
-    End, Fact, Finding, Measure, Metric, Moment, Property, Quantity, Violation,
+    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
+    Violation,
 };
 
 use super::regularity::Regularity;
 use crate::register::port::Register;
 
-/// The observer.
+/// A collector that counts stale reads. A read is stale if it violates [`Regularity`].
 #[derive(Clone, Debug, Hash)]
 pub struct Measures<V> {
     regularity: Regularity<V>,
@@ -24,13 +25,13 @@ impl<V> Default for Measures<V> {
 }
 
 impl<V> Measures<V> {
-    /// What it finds.
+    /// The metrics that this collector reports.
     pub const METRICS: &'static [Metric] = &[Metric::number(
         "stale_ratio",
-        "share of the reads that returned a value that had been overwritten",
+        "fraction of the reads that returned an overwritten value",
     )];
 
-    /// For any number of processes.
+    /// Creates a collector for any number of processes.
     #[must_use]
     pub const fn new() -> Self {
         Measures {
@@ -41,17 +42,24 @@ impl<V> Measures<V> {
 }
 
 impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Measures<V> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Register<V, G>>) -> Result<(), Violation> {
-        self.stale += u64::from(self.regularity.see(moment, fact).is_err());
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Register<V, G>>,
+    ) -> Result<(), Violation> {
+        self.stale += u64::from(self.regularity.observe(moment, fact).is_err());
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        let (part, whole) = (self.stale, self.regularity.reads());
-        let ratio = (whole > 0).then_some(Measure {
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        let (numerator, denominator) = (self.stale, self.regularity.reads());
+        let ratio = (denominator > 0).then_some(Measurement {
             name: "stale_ratio",
-            quantity: Quantity::Ratio { part, whole },
+            value: MeasuredValue::Ratio {
+                numerator,
+                denominator,
+            },
         });
-        Finding::Measured(ratio.into_iter().collect::<Vec<_>>())
+        CheckResult::Measured(ratio.into_iter().collect::<Vec<_>>())
     }
 }

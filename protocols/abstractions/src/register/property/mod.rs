@@ -1,7 +1,7 @@
-//! What a replicated register promises, and who checks it.
+//! Properties of replicated registers, and their checkers.
 //!
-//! The checkers see what was asked and what was shown, so they tell writes by their values: a value that was written more
-//! than once is never held against anybody.
+//! The checkers observe only requests and indications, so they identify a write by its value. If a value was written
+//! more than once, they do not report a violation that depends on which of those writes a process observed.
 //!
 //! A write that is requested at a Byzantine process never completes, and may take effect at any later time.
 
@@ -21,94 +21,95 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{About, Kind, Property};
+use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
 use sim_core::kernel::summary::summary;
 
-use super::port::{Atomic, Converging, Register};
+use super::port::{Atomic, EventuallyConsistent, Register};
 pub use convergence::Convergence;
 pub use linearizability::{Cell, Linearizability};
 pub use measures::Measures;
-pub use no_lost_update::{NoLostUpdate, Whose};
+pub use no_lost_update::{NoLostUpdate, WriteScope};
 pub use read_order::ReadOrder;
 pub use regularity::Regularity;
 pub use termination::Termination;
 
-/// A guarantee of a register, as the list of properties that make it up.
+/// A register guarantee, defined by a list of properties.
 pub trait Promises: Guarantee {
-    /// Its properties.
-    const PROMISED: &'static [About];
+    /// The properties that the guarantee consists of.
+    const PROMISED: &'static [PropertyInfo];
 }
 
-impl Promises for Converging {
-    const PROMISED: &'static [About] = ASKABLE;
+impl Promises for EventuallyConsistent {
+    const PROMISED: &'static [PropertyInfo] = ASKABLE;
 }
 
 impl Promises for Atomic {
-    const PROMISED: &'static [About] = &[TERMINATION.numbered("NNAR1"), LINEARIZABILITY];
+    const PROMISED: &'static [PropertyInfo] = &[TERMINATION.numbered("NNAR1"), LINEARIZABILITY];
 }
 
-const TERMINATION: About = About {
+const TERMINATION: PropertyInfo = PropertyInfo {
     name: "termination",
     number: "ONRR1",
-    kind: Kind::Liveness,
-    meaning: "Every operation that a correct process is asked for is eventually answered.",
+    kind: PropertyKind::Liveness,
+    description: "Every operation that a correct process invokes eventually completes.",
 };
 
-const REGULARITY: About = About {
+const REGULARITY: PropertyInfo = PropertyInfo {
     name: "regularity",
     number: "ONRR2",
-    kind: Kind::Safety,
-    meaning: "A read returns the last value written, or one that is being written meanwhile.",
+    kind: PropertyKind::Safety,
+    description: "A read returns the last value written, or the value of a concurrent write.",
 };
 
-const READ_ORDER: About = About {
+const READ_ORDER: PropertyInfo = PropertyInfo {
     name: "read_order",
     number: "ONAR3",
-    kind: Kind::Safety,
-    meaning: "No read returns an older value than a read that was over before it began.",
+    kind: PropertyKind::Safety,
+    description: "No read returns an older value than a read that completed before it began.",
 };
 
-const LINEARIZABILITY: About = About {
+const LINEARIZABILITY: PropertyInfo = PropertyInfo {
     name: "linearizability",
     number: "NNAR2",
-    kind: Kind::Safety,
-    meaning: "Every operation seems to take effect at one instant between its beginning and its end.",
+    kind: PropertyKind::Safety,
+    description: "Every operation appears to take effect atomically between its invocation and its response.",
 };
 
-/// All properties that can be asked of a register with the guarantee `G`: those it promises, then the others.
-pub fn askable<G: Promises>() -> impl Iterator<Item = About> {
-    const OTHERS: &[About] = &[TERMINATION, REGULARITY, READ_ORDER, LINEARIZABILITY];
+/// Returns all properties that a scenario can assert for a register with the guarantee `G`. The guaranteed properties
+/// come first.
+pub fn askable<G: Promises>() -> impl Iterator<Item = PropertyInfo> {
+    const OTHERS: &[PropertyInfo] = &[TERMINATION, REGULARITY, READ_ORDER, LINEARIZABILITY];
     let is_known = |name| {
         let known = G::PROMISED.iter().chain(OTHERS);
         known.into_iter().any(|about| about.name == name)
     };
     let converging = ASKABLE.iter().filter(move |about| !is_known(about.name));
-    About::askable(G::PROMISED, OTHERS).chain(converging.copied())
+    PropertyInfo::assertable(G::PROMISED, OTHERS).chain(converging.copied())
 }
 
-/// The promises of a register whose replicas converge.
-pub const ASKABLE: &[About] = &[
-    About {
+/// The properties of an eventually consistent register.
+pub const ASKABLE: &[PropertyInfo] = &[
+    PropertyInfo {
         name: "no_lost_update",
         number: "",
-        kind: Kind::Safety,
-        meaning: "No write gives way to a value that its writer had seen before it wrote.",
+        kind: PropertyKind::Safety,
+        description: "No write is overridden by a value that its writer had already seen.",
     },
-    About {
+    PropertyInfo {
         name: "own_writes",
         number: "",
-        kind: Kind::Safety,
-        meaning: "No write gives way to an earlier write of the same process.",
+        kind: PropertyKind::Safety,
+        description: "No write is overridden by an earlier write of the same process.",
     },
-    About {
+    PropertyInfo {
         name: "convergence",
         number: "",
-        kind: Kind::Liveness,
-        meaning: "After the last write all correct processes eventually show the same.",
+        kind: PropertyKind::Liveness,
+        description: "After the last write, all correct processes eventually hold the same value.",
     },
 ];
 
-/// The checker of the property `name` over `nodes` replicas, if there is one.
+/// Returns the checker for the property `name` on `nodes` replicas, or `None` if the name is unknown.
 #[must_use]
 pub fn checker<V: Payload, G: Guarantee>(
     name: &str,
@@ -119,14 +120,14 @@ pub fn checker<V: Payload, G: Guarantee>(
         "regularity" => Box::new(Regularity::<V>::new()),
         "read_order" => Box::new(ReadOrder::<V>::new()),
         "linearizability" => Box::new(Linearizability::<V>::new()),
-        "no_lost_update" => Box::new(NoLostUpdate::new(Whose::Anybody)),
-        "own_writes" => Box::new(NoLostUpdate::new(Whose::Own)),
+        "no_lost_update" => Box::new(NoLostUpdate::new(WriteScope::Anybody)),
+        "own_writes" => Box::new(NoLostUpdate::new(WriteScope::Own)),
         "convergence" => Box::new(Convergence::new(nodes)),
         _ => return None,
     })
 }
 
-/// A content, for people.
+/// Formats the content of a register for a violation message.
 fn shown<V: Payload>(content: &[V]) -> String {
     match content {
         [] => "nothing".into(),

@@ -1,17 +1,4 @@
-//! No lost update, and one's own writes in order.
-//!
-//! A write w of the value v by a process p is *lost* if
-//!
-//! 1. it is answered (`Wrote(v)`), and p has not shown v since it was asked to write it, and all that p shows by then it
-//!    had seen before it was asked, or it shows nothing at all; or
-//! 2. after the last answer p shows a value other than v that it had seen before it was asked to write v.
-//!
-//! A process has *seen* what it has shown, in a `Changed` or a `Value`, and what it was asked to write itself. If p shows
-//! something that it had not seen before, a concurrent write has won, and that is no loss. [`Whose::Own`] looks only at
-//! values that p has written itself. With a crash a process forgets what it has seen and what it was asked: to keep it is
-//! the promise of a durable register. Nothing is asked of a process that has failed.
-//!
-//! Showing nothing does not violate `own_writes`, because no earlier write has won.
+//! The `no_lost_update` and `own_writes` properties of a register.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
@@ -19,67 +6,86 @@ use alloc::vec::Vec;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 use sim_core::kernel::summary::summary;
 
 use super::shown;
-use crate::register::port::{Operation, Register, Reply};
+use crate::register::port::{Register, RegisterOperation, Reply};
 
-/// To whose values a write must not give way.
+/// The set of earlier values that must not override a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Whose {
-    /// To none that its writer had seen: no lost update.
+pub enum WriteScope {
+    /// All values that the writer had seen. This scope checks `no_lost_update`.
     Anybody,
-    /// To none that its writer had written.
+    /// The values that the writer had written itself. This scope checks `own_writes`.
     Own,
 }
 
-/// The checker.
+/// A checker for lost updates: no write is overridden by a value that its writer had already seen.
+///
+/// A process has *seen* a value if it has reported the value in a `Changed` or `Value` indication, or has received a
+/// request to write it. A value is *stale* for a write of v if it differs from v and the writer had seen it before the
+/// write request. A write of v by process p is *lost* in either of two cases:
+///
+/// 1. The write completes (`Wrote(v)`), p has not held v at any time since the request, and the content of p is empty
+///    or has only stale values.
+/// 2. The write is the most recently requested of p's completed writes, and p reports a stale value.
+///
+/// If p reports a value that it had not seen before, a concurrent write has won, which is not a lost update. A value
+/// that was written more than once is never stale.
+///
+/// With [`WriteScope::Own`], only values that p wrote itself can be stale. Empty content then is not a violation,
+/// because no earlier write has won.
+///
+/// A crash resets the seen values and the writes of a process, because only a durable register must preserve them.
+/// Byzantine and excluded processes are not checked.
 #[derive(Clone, Debug, Hash)]
 pub struct NoLostUpdate<V> {
-    whose: Whose,
-    /// How often each value was written.
+    whose: WriteScope,
+    /// The number of write requests for each value.
     writes: BTreeMap<V, u32>,
     failures: FailurePattern,
     processes: BTreeMap<NodeId, Process<V>>,
     judged: u64,
 }
 
-/// One process in its present life.
+/// The state of one process in its current incarnation.
 #[derive(Clone, Debug, Hash)]
 struct Process<V> {
     content: Vec<V>,
     seen: BTreeMap<V, FirstSeen>,
-    /// The number of values that it has seen, including repetitions.
+    /// The number of values that the process has seen, including repetitions.
     sightings: usize,
-    /// What it was asked to write and has not answered, in order.
+    /// The pending writes, in request order.
     pending: VecDeque<Write<V>>,
-    /// The last write that it has answered.
+    /// The completed write that was requested last.
     answered: Option<Write<V>>,
 }
 
-/// When a process saw a value first.
+/// The first occurrence of a value at a process.
 #[derive(Clone, Copy, Debug, Hash)]
 struct FirstSeen {
-    /// Its place among all that the process saw.
+    /// The index of that occurrence in the sequence of values that the process has seen.
     place: usize,
-    /// The position of its first own write of the value, if there is one.
+    /// The index of the process's own first write of the value in the same sequence, if any.
     written: Option<usize>,
 }
 
 #[derive(Clone, Debug, Hash)]
 struct Write<V> {
     value: V,
-    /// How many values its writer had seen before.
+    /// The number of values that the writer had seen before the request.
     before: usize,
-    /// The value was in the content since.
+    /// Whether the writer's content has included the value at any time since the request.
     shown: bool,
 }
 
 impl<V: Payload> NoLostUpdate<V> {
-    /// For any number of replicas.
+    /// Creates a checker for any number of replicas.
     #[must_use]
-    pub const fn new(whose: Whose) -> Self {
+    pub const fn new(whose: WriteScope) -> Self {
         NoLostUpdate {
             whose,
             writes: BTreeMap::new(),
@@ -110,7 +116,7 @@ impl<V: Payload> NoLostUpdate<V> {
         process.see(value, true);
     }
 
-    /// Rule 1.
+    /// Handles the completion of a write and checks case 1 of the definition.
     fn on_wrote(&mut self, moment: Moment, node: NodeId, value: &V) -> Result<(), Violation> {
         let process = self.process(node);
         let asked = |write: &Write<V>| write.value == *value;
@@ -130,8 +136,8 @@ impl<V: Payload> NoLostUpdate<V> {
         let content = &self.process(node).content.clone();
         let stale = |shown: &V| self.is_held_against(node, &write, shown);
         let nothing_new = match self.whose {
-            Whose::Anybody => content.iter().all(stale),
-            Whose::Own => !content.is_empty() && content.iter().all(stale),
+            WriteScope::Anybody => content.iter().all(stale),
+            WriteScope::Own => !content.is_empty() && content.iter().all(stale),
         };
         if write.shown || !nothing_new {
             return Ok(());
@@ -145,7 +151,7 @@ impl<V: Payload> NoLostUpdate<V> {
         Err(self.violation(moment, node, what))
     }
 
-    /// Rule 2.
+    /// Handles content that a process reports and checks case 2 of the definition.
     fn on_shown(&mut self, moment: Moment, node: NodeId, content: &[V]) -> Result<(), Violation> {
         let process = self.process(node);
         for write in &mut process.pending {
@@ -171,12 +177,13 @@ impl<V: Payload> NoLostUpdate<V> {
         Ok(())
     }
 
-    /// Did `node` know `shown`, which is not what it wrote, before it was asked for `write`?
+    /// Returns whether a value is stale for `write`: it differs from the written value, and `node` had seen it before
+    /// the request.
     fn is_held_against(&self, node: NodeId, write: &Write<V>, shown: &V) -> bool {
         let seen = |process: &Process<V>| process.seen.get(shown).copied();
         let known = |sight: FirstSeen| match self.whose {
-            Whose::Anybody => sight.place < write.before,
-            Whose::Own => sight.written.is_some_and(|written| written < write.before),
+            WriteScope::Anybody => sight.place < write.before,
+            WriteScope::Own => sight.written.is_some_and(|written| written < write.before),
         };
         let is_ambiguous = self.writes.get(shown).is_some_and(|writes| *writes > 1);
         let sight = self.processes.get(&node).and_then(seen);
@@ -190,8 +197,8 @@ impl<V: Payload> NoLostUpdate<V> {
         mut what: alloc::string::String,
     ) -> Violation {
         what.push_str(match self.whose {
-            Whose::Anybody => ", no more than it had seen before",
-            Whose::Own => ", an earlier write of its own",
+            WriteScope::Anybody => ", which it had already seen",
+            WriteScope::Own => ", one of its earlier writes",
         });
         Violation::new(moment, &[node], what)
     }
@@ -210,18 +217,24 @@ impl<V: Payload> Process<V> {
 }
 
 impl<V: Payload, G: Guarantee> Property<Register<V, G>> for NoLostUpdate<V> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Register<V, G>>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Register<V, G>>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match fact {
-            Fact::Requested(node, Operation::Write(value)) => self.on_write(*node, value),
-            Fact::Indicated(node, _) if self.failures.has_failed(*node) => (),
-            Fact::Indicated(node, Reply::Wrote(value)) => {
+            Observation::Requested(node, RegisterOperation::Write(value)) => {
+                self.on_write(*node, value)
+            }
+            Observation::Indicated(node, _) if self.failures.is_untrusted(*node) => (),
+            Observation::Indicated(node, Reply::Wrote(value)) => {
                 return self.on_wrote(moment, *node, value);
             }
-            Fact::Indicated(node, Reply::Value(content) | Reply::Changed(content)) => {
+            Observation::Indicated(node, Reply::Value(content) | Reply::Changed(content)) => {
                 return self.on_shown(moment, *node, content);
             }
-            Fact::Crashed(node) => {
+            Observation::Crashed(node) => {
                 self.processes.remove(node);
             }
             _ => (),
@@ -229,7 +242,7 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for NoLostUpdate<V> {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.judged, "write")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.judged, "write")
     }
 }

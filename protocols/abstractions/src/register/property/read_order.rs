@@ -1,31 +1,34 @@
-//! Ordering of an atomic register (ONAR3): no read returns an older value than a read that was over before.
-//!
-//! A value is older than another if its write ended before the write of the other began. A read that returns several values is as new as
-//! the newest of them. A read is not checked if it returns a value that has not been written exactly once so far.
+//! The ordering property of an atomic register, which forbids new-old inversions.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 
 use super::calls::{Calls, Step};
 use super::shown;
-use crate::register::port::{Operation, Register, Reply};
+use crate::register::port::{Register, RegisterOperation, Reply};
 
-/// So many values are remembered. What is said of others is believed.
+/// The maximum number of written values to track. Reads that return an evicted value are not checked.
 const KEPT_MAX: usize = 1 << 16;
 
-/// The checker.
+/// A checker for read ordering (ONAR3): no read returns an older value than a read that completed before it was
+/// invoked.
+///
+/// Value v is older than value w if the write of v completed before the write of w was invoked. A read that returns
+/// several values is as new as the newest of them. A read is checked only if every value that it returns has been
+/// written exactly once so far.
 #[derive(Clone, Debug, Hash)]
 pub struct ReadOrder<V> {
     calls: Calls<V>,
-    /// When a value was written: from its first event to its last. `None` if it was written more than once.
+    /// The event numbers of the invocation and the response of each value's write, or `None` if the value was written
+    /// more than once.
     written: BTreeMap<V, Option<(u64, u64)>>,
-    /// The newest value that a read has returned: when its write began, the value, and the read.
+    /// The newest value that any read has returned, with the invocation of its write and the read that returned it.
     newest: Option<Newest<V>>,
-    /// The same as each read under way found it when it began, by its number.
+    /// The value of `newest` when each pending read was invoked, by operation number.
     before: BTreeMap<u32, Newest<V>>,
     reads: u64,
 }
@@ -44,7 +47,7 @@ impl<V> Default for ReadOrder<V> {
 }
 
 impl<V> ReadOrder<V> {
-    /// For any number of processes.
+    /// Creates a checker for any number of processes.
     #[must_use]
     pub const fn new() -> Self {
         ReadOrder {
@@ -66,7 +69,7 @@ impl<V: Payload> ReadOrder<V> {
         content: &[V],
     ) -> Result<(), Violation> {
         self.reads += 1;
-        // An empty content is the state before the first write.
+        // Empty content is the initial state, which precedes every write.
         let (mut value, mut begun, mut ended) = (None, 0, 0);
         for candidate in content {
             let Some((from, until)) = self.written.get(candidate).copied().flatten() else {
@@ -85,7 +88,7 @@ impl<V: Payload> ReadOrder<V> {
                 node.0, other.0
             );
             return Err(Violation {
-                before: Some(at),
+                conflicts_with: Some(at),
                 ..Violation::new(moment, &[node, other], what)
             });
         }
@@ -105,10 +108,14 @@ impl<V: Payload> ReadOrder<V> {
 }
 
 impl<V: Payload, G: Guarantee> Property<Register<V, G>> for ReadOrder<V> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Register<V, G>>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Register<V, G>>,
+    ) -> Result<(), Violation> {
         match self.calls.see(moment, fact) {
             Step::Begun(call) => match call.operation {
-                Operation::Write(value) => {
+                RegisterOperation::Write(value) => {
                     let new = Some((moment.event, u64::MAX));
                     let known = self.written.entry(value);
                     known.and_modify(|span| *span = None).or_insert(new);
@@ -116,7 +123,7 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for ReadOrder<V> {
                         self.written.pop_first();
                     }
                 }
-                Operation::Read => {
+                RegisterOperation::Read => {
                     let newest = self.newest.clone();
                     self.before
                         .extend(newest.map(|newest| (call.number, newest)));
@@ -124,7 +131,7 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for ReadOrder<V> {
             },
             Step::Ended(call, Reply::Value(content)) => {
                 let before = self.before.remove(&call.number);
-                if let Fact::Indicated(node, _) = fact {
+                if let Observation::Indicated(node, _) = fact {
                     return self.on_read(moment, *node, before, content);
                 }
             }
@@ -138,7 +145,7 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for ReadOrder<V> {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.reads, "read")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.reads, "read")
     }
 }

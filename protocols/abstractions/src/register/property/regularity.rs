@@ -1,39 +1,40 @@
-//! Validity of a regular register (ONRR2): a read returns the last value written, or one that is being written.
-//!
-//! If several processes write, a read may return any value that is not overwritten: no other write began after it was written, and
-//! was over before the read began.
-//!
-//! A read that returns several values violates the property.
+//! The validity property of a regular register.
 
 use alloc::format;
 use alloc::vec::Vec;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 
 use super::calls::{Call, Calls, Step};
 use super::shown;
-use crate::register::port::{Operation, Register, Reply};
+use crate::register::port::{Register, RegisterOperation, Reply};
 
-/// The checker.
+/// A checker for regularity (ONRR2): a read returns the last value written, or the value of a concurrent write.
+///
+/// With several writers, a read may return the value of any write that has not been overwritten. A write w is
+/// *overwritten* if another write was invoked after w completed, and completed before the read was invoked. A read may
+/// return empty content only if no write completed before the read was invoked.
+///
+/// A read that returns several values violates the property.
 #[derive(Clone, Debug, Hash)]
 pub struct Regularity<V> {
     calls: Calls<V>,
-    /// Those that a read may return, and the last ones that overwrote others.
+    /// The writes whose values a pending or future read may still return.
     writes: Vec<Write<V>>,
     reads: u64,
 }
 
 #[derive(Clone, Debug, Hash)]
 struct Write<V> {
-    /// The call; 0 is the state before the first write.
+    /// The operation number of the write.
     number: u32,
     content: Vec<V>,
     begun: u64,
-    /// `u64::MAX`, if it is not over, or will never be.
+    /// The event number of the response, or `u64::MAX` if the write has not completed.
     ended: u64,
-    /// When it was answered, if it was.
+    /// The time of the response, if the write has completed.
     answered: Option<Moment>,
 }
 
@@ -44,7 +45,7 @@ impl<V> Default for Regularity<V> {
 }
 
 impl<V> Regularity<V> {
-    /// For any number of processes.
+    /// Creates a checker for any number of processes.
     #[must_use]
     pub const fn new() -> Self {
         Regularity {
@@ -56,14 +57,14 @@ impl<V> Regularity<V> {
 }
 
 impl<V> Regularity<V> {
-    /// How many reads were answered.
+    /// Returns the number of completed reads.
     pub(super) const fn reads(&self) -> u64 {
         self.reads
     }
 }
 
 impl<V: Payload> Regularity<V> {
-    /// Had another write replaced this one before a read that began at `since`?
+    /// Returns whether another write had overwritten `write` before a read that was invoked at event `since`.
     fn is_overwritten(&self, write: &Write<V>, since: u64) -> bool {
         let replaces = |other: &Write<V>| write.ended < other.begun && other.ended < since;
         self.writes.iter().any(replaces)
@@ -86,17 +87,17 @@ impl<V: Payload> Regularity<V> {
         }
         let last = self.writes.iter().filter(|write| write.ended < since);
         let last = last.max_by_key(|write| write.begun);
-        let before = last.and_then(|write| write.answered);
+        let conflicts_with = last.and_then(|write| write.answered);
         let last = shown(last.map_or(&[][..], |write| &write.content));
         let content = shown(content);
         let what = format!("node {} read {content}, after {last} was written", node.0);
         Err(Violation {
-            before,
+            conflicts_with,
             ..Violation::new(moment, &[node], what)
         })
     }
 
-    /// Forgets what no read can return any more.
+    /// Discards the writes whose values no pending or future read may return.
     fn prune(&mut self, moment: Moment) {
         let since = self.calls.oldest(moment).event;
         let is_old = |write: &Write<V>| self.is_overwritten(write, since);
@@ -111,10 +112,14 @@ impl<V: Payload> Regularity<V> {
 }
 
 impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Regularity<V> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Register<V, G>>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Register<V, G>>,
+    ) -> Result<(), Violation> {
         match self.calls.see(moment, fact) {
             Step::Begun(call) => {
-                if let Operation::Write(value) = call.operation {
+                if let RegisterOperation::Write(value) = call.operation {
                     self.writes.push(Write {
                         number: call.number,
                         content: [value].into(),
@@ -125,7 +130,7 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Regularity<V> {
                 }
             }
             Step::Ended(call, Reply::Value(content)) => {
-                if let Fact::Indicated(node, _) = fact {
+                if let Observation::Indicated(node, _) = fact {
                     return self.on_read(moment, *node, &call, content);
                 }
             }
@@ -142,7 +147,7 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Regularity<V> {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.reads, "read")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.reads, "read")
     }
 }

@@ -1,19 +1,24 @@
-//! Termination of a register (ONRR1, NNAR1): every operation is answered.
+//! The termination property of a register.
 
 use alloc::format;
 
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Obligations, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, Moment, Obligations, Observation, Property, RunEnd, Violation,
+};
 use sim_core::kernel::summary::summary;
 
 use super::calls::{Calls, Step};
-use crate::register::port::{Operation, Register};
+use crate::register::port::{Register, RegisterOperation};
 
-/// The checker.
+/// A checker for termination (ONRR1, NNAR1): every operation that a correct process invokes eventually completes.
+///
+/// A crash cancels the pending operations of the process. Processes that are Byzantine, are excluded or have omitted a
+/// message are not checked.
 #[derive(Clone, Debug, Hash)]
 pub struct Termination<V> {
     calls: Calls<V>,
-    open: Obligations<u32, Operation<V>>,
+    open: Obligations<u32, RegisterOperation<V>>,
     answered: u64,
 }
 
@@ -24,7 +29,7 @@ impl<V> Default for Termination<V> {
 }
 
 impl<V> Termination<V> {
-    /// For any number of processes.
+    /// Creates a checker for any number of processes.
     #[must_use]
     pub const fn new() -> Self {
         Termination {
@@ -36,33 +41,44 @@ impl<V> Termination<V> {
 }
 
 impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Termination<V> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Register<V, G>>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, Register<V, G>>,
+    ) -> Result<(), Violation> {
         let step = self.calls.see(moment, fact);
         match (fact, step) {
-            (Fact::Requested(node, _), Step::Begun(call)) if !self.calls.has_failed(*node) => {
-                self.open.owe(call.number, moment, *node, call.operation);
+            (Observation::Requested(node, _), Step::Begun(call))
+                if !self.calls.has_failed(*node) =>
+            {
+                self.open.add(call.number, moment, *node, call.operation);
             }
             (_, Step::Ended(call, _)) => {
                 self.answered += u64::from(self.open.discharge(&call.number, moment));
             }
-            (Fact::Crashed(node) | Fact::Failed(node) | Fact::Excused(node), _) => {
-                self.open.forgive(*node);
+            (
+                Observation::Crashed(node)
+                | Observation::Byzantine(node)
+                | Observation::Excluded(node),
+                _,
+            ) => {
+                self.open.cancel_for_node(*node);
             }
-            (Fact::Omitted(node), _) => self.open.exempt(*node),
-            (Fact::Disrupted(until), _) => self.open.suspend(moment, *until),
+            (Observation::Omitted(node), _) => self.open.exempt(*node),
+            (Observation::Disrupted(until), _) => self.open.suspend(moment, *until),
             _ => (),
         }
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
-        let held = Finding::held(self.answered, "operation");
-        self.open.settle(end, "operation", held, |_, asked, fate| {
-            let fate = fate.told("was answered", "was not answered");
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let held = CheckResult::held(self.answered, "operation");
+        self.open.finish(end, "operation", held, |_, asked, fate| {
+            let fate = fate.describe("completed", "did not complete");
             format!(
-                "node {} asked for {}, which {fate}",
+                "node {} invoked {}, which {fate}",
                 asked.node.0,
-                summary(&asked.note)
+                summary(&asked.data)
             )
         })
     }

@@ -1,19 +1,20 @@
-//! Each checker of atomicity objects to its own mistake, and those of the stronger promises with it.
+//! Tests that each register checker detects its own anomaly, and that the checkers of stronger properties detect it
+//! too.
 
 use alloc::vec;
 use alloc::vec::Vec;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{Disruptions, End, Fact, Finding, Moment};
-use sim_core::kernel::time::{SimTime, Span};
+use sim_core::kernel::property::{CheckResult, Disruptions, Moment, Observation, RunEnd};
+use sim_core::kernel::time::{SimDuration, SimTime};
 
 use super::{Promises, checker};
-use crate::broken::is_violated;
-use crate::register::{Atomic, Operation, Register, Reply};
+use crate::register::{Atomic, Register, RegisterOperation, Reply};
+use crate::test_support::is_violated;
 
 type Port = Register<char, Atomic>;
 
-/// What a process is asked for, or says. `'-'` is nothing.
+/// An invocation (`Writes`, `Reads`) or a response (`Wrote`, `Read`) at a process. `'-'` stands for empty content.
 enum Step {
     Writes(u32, char),
     Wrote(u32, char),
@@ -23,43 +24,44 @@ enum Step {
 
 use Step::{Read, Reads, Writes, Wrote};
 
-/// The names of the properties that these steps break, if nothing comes after them.
+/// Returns the names of the properties that the history violates if the system is idle after the last step.
 fn broken(steps: &[Step]) -> Vec<&'static str> {
     let mut broken = Vec::new();
     for name in ["termination", "regularity", "read_order", "linearizability"] {
-        let mut property = checker::<char, Atomic>(name, 4).expect("it is askable");
+        let mut property =
+            checker::<char, Atomic>(name, 4).expect("the property should have a checker");
         let (mut event, mut holds) = (0, true);
         for step in steps {
             event += 1;
             let at = SimTime::ZERO;
             let moment = Moment { at, event };
             let (asked, said);
-            let fact: Fact<'_, Port> = match step {
+            let fact: Observation<'_, Port> = match step {
                 Writes(node, value) => {
-                    asked = Operation::Write(*value);
-                    Fact::Requested(NodeId(*node), &asked)
+                    asked = RegisterOperation::Write(*value);
+                    Observation::Requested(NodeId(*node), &asked)
                 }
-                Reads(node) => Fact::Requested(NodeId(*node), &Operation::Read),
+                Reads(node) => Observation::Requested(NodeId(*node), &RegisterOperation::Read),
                 Wrote(node, value) => {
                     said = Reply::Wrote(*value);
-                    Fact::Indicated(NodeId(*node), &said)
+                    Observation::Indicated(NodeId(*node), &said)
                 }
                 Read(node, value) => {
                     let content = if *value == '-' { vec![] } else { vec![*value] };
                     said = Reply::Value(content);
-                    Fact::Indicated(NodeId(*node), &said)
+                    Observation::Indicated(NodeId(*node), &said)
                 }
             };
-            holds = holds && property.see(moment, &fact).is_ok();
+            holds = holds && property.observe(moment, &fact).is_ok();
         }
-        let end = End {
+        let end = RunEnd {
             at: SimTime::ZERO,
             complete: true,
-            quiet_since: Some(SimTime::ZERO),
-            within: Span::from_secs(1),
+            idle_since: Some(SimTime::ZERO),
+            within: SimDuration::from_secs(1),
             disruptions: Disruptions::new(),
         };
-        if !holds || matches!(property.finish(&end), Finding::Violated(_)) {
+        if !holds || matches!(property.finish(&end), CheckResult::Violated(_)) {
             broken.push(name);
         }
     }
@@ -80,7 +82,7 @@ fn each_checker_objects_to_its_own_mistake() {
     ];
     assert_eq!(broken(&good), [""; 0]);
     assert_eq!(broken(&[Reads(1)]), ["termination"]);
-    // A regular register may do this while a write goes on, an atomic one may not.
+    // A new-old inversion during a write. A regular register allows it, but an atomic register does not.
     let inversion = [
         Writes(0, 'a'),
         Reads(1),
@@ -90,7 +92,7 @@ fn each_checker_objects_to_its_own_mistake() {
         Wrote(0, 'a'),
     ];
     assert_eq!(broken(&inversion), ["read_order", "linearizability"]);
-    // Nobody has read anything newer, but it was there.
+    // A stale read. No earlier read returned the newer value, so `read_order` holds.
     let stale = [
         Writes(0, 'a'),
         Wrote(0, 'a'),
@@ -100,7 +102,7 @@ fn each_checker_objects_to_its_own_mistake() {
         Read(1, 'a'),
     ];
     assert_eq!(broken(&stale), ["regularity", "linearizability"]);
-    // Of two writes at once, one process believes that the first was the last, and another the second.
+    // Two processes observe two concurrent writes in opposite orders.
     let divided = [
         Writes(0, 'a'),
         Writes(1, 'b'),
@@ -125,15 +127,20 @@ fn what_is_promised_has_a_number() {
 
 #[test]
 fn a_read_of_several_values_is_as_new_as_the_newest() {
-    let write = |value| (0, Fact::<Port>::Requested(NodeId(0), value));
-    let reply = |reply| (0, Fact::Indicated(NodeId(0), reply));
-    let read = || (0, Fact::Requested(NodeId(0), &Operation::Read));
+    let write = |value| (0, Observation::<Port>::Requested(NodeId(0), value));
+    let reply = |reply| (0, Observation::Indicated(NodeId(0), reply));
+    let read = || {
+        (
+            0,
+            Observation::Requested(NodeId(0), &RegisterOperation::Read),
+        )
+    };
     let [both, old, new] = [vec!['a', 'b'], vec!['a'], vec!['b']].map(Reply::Value);
     let violates = |first, second| {
         let facts = [
-            write(&Operation::Write('a')),
+            write(&RegisterOperation::Write('a')),
             reply(&Reply::Wrote('a')),
-            write(&Operation::Write('b')),
+            write(&RegisterOperation::Write('b')),
             read(),
             reply(first),
             read(),
@@ -149,12 +156,12 @@ fn a_read_of_several_values_is_as_new_as_the_newest() {
 fn a_later_write_is_not_an_earlier_own_write() {
     let (shows_a, shows_b) = (Reply::Changed(vec!['a']), Reply::Changed(vec!['b']));
     let facts = [
-        Fact::<Port>::Indicated(NodeId(0), &shows_b),
-        Fact::Requested(NodeId(0), &Operation::Write('a')),
-        Fact::Indicated(NodeId(0), &shows_a),
-        Fact::Indicated(NodeId(0), &Reply::Wrote('a')),
-        Fact::Requested(NodeId(0), &Operation::Write('b')),
-        Fact::Indicated(NodeId(0), &shows_b),
+        Observation::<Port>::Indicated(NodeId(0), &shows_b),
+        Observation::Requested(NodeId(0), &RegisterOperation::Write('a')),
+        Observation::Indicated(NodeId(0), &shows_a),
+        Observation::Indicated(NodeId(0), &Reply::Wrote('a')),
+        Observation::Requested(NodeId(0), &RegisterOperation::Write('b')),
+        Observation::Indicated(NodeId(0), &shows_b),
     ];
     assert!(!is_violated(
         checker("own_writes", 1),
@@ -166,10 +173,16 @@ fn a_later_write_is_not_an_earlier_own_write() {
 fn the_write_of_a_byzantine_process_may_be_read() {
     let value = Reply::Value(vec!['a']);
     let facts = [
-        (0, Fact::<Port>::Failed(NodeId(0))),
-        (1, Fact::Requested(NodeId(0), &Operation::Write('a'))),
-        (2, Fact::Requested(NodeId(1), &Operation::Read)),
-        (3, Fact::Indicated(NodeId(1), &value)),
+        (0, Observation::<Port>::Byzantine(NodeId(0))),
+        (
+            1,
+            Observation::Requested(NodeId(0), &RegisterOperation::Write('a')),
+        ),
+        (
+            2,
+            Observation::Requested(NodeId(1), &RegisterOperation::Read),
+        ),
+        (3, Observation::Indicated(NodeId(1), &value)),
     ];
     for name in ["termination", "regularity", "linearizability"] {
         assert!(!is_violated(checker(name, 2), &facts), "{name}");

@@ -1,30 +1,33 @@
-//! Log agreement: one index, one command. It is what clients see of state machine safety (Ongaro and Ousterhout 2014, fig. 3).
-//!
-//! Replicas report only the indexes that hold commands. A replica that passes over an index therefore claims that it holds none,
-//! and disagrees with any replica that reports a command there.
+//! The `log_agreement` property.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 use sim_core::kernel::summary::summary;
 
-use crate::replicated_log::port::{Notice, ReplicatedLog};
+use crate::replicated_log::port::{LogIndication, ReplicatedLog};
 
-/// How many commands are remembered: a process that is further behind gets a snapshot.
+/// The maximum number of commands that a checker stores. A replica that lags further behind receives a snapshot.
 pub(super) const KEPT_MAX: usize = 1 << 16;
 
-/// The checker.
+/// Checks that no two replicas commit different commands at the same index, in any incarnation. This is State Machine
+/// Safety (Ongaro and Ousterhout 2014, fig. 3) as clients observe it.
+///
+/// Replicas report only the indexes that hold commands. A replica that skips an index therefore claims that the index
+/// holds no command, and disagrees with any replica that reports one there.
 #[derive(Clone, Debug, Hash)]
 pub struct LogAgreement<C> {
     failures: FailurePattern,
-    /// The command at an index, and who said it first, when.
+    /// The command at each index, with the replica and moment of its first report.
     said: BTreeMap<u64, (C, NodeId, Moment)>,
     /// The highest index that each replica has committed or restored in its current incarnation.
     applied: BTreeMap<NodeId, u64>,
-    /// Ranges that a replica passed over: the index before the range, and the commit that followed it.
+    /// The index ranges that a replica skipped. Maps the index before each range to the commit that followed the range.
     gaps: BTreeMap<u64, (u64, NodeId, Moment)>,
     count: u64,
 }
@@ -36,7 +39,7 @@ impl<C> Default for LogAgreement<C> {
 }
 
 impl<C> LogAgreement<C> {
-    /// For any number of processes.
+    /// Creates a checker for any number of replicas.
     #[must_use]
     pub const fn new() -> Self {
         LogAgreement {
@@ -71,7 +74,7 @@ impl<C: Payload> LogAgreement<C> {
                 skipper.0, other.0
             );
             Err(Violation {
-                before: Some(before),
+                conflicts_with: Some(before),
                 ..Violation::new(moment, &nodes, what)
             })
         };
@@ -93,16 +96,22 @@ impl<C: Payload> LogAgreement<C> {
 }
 
 impl<C: Payload> Property<ReplicatedLog<C>> for LogAgreement<C> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, ReplicatedLog<C>>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, ReplicatedLog<C>>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         let (node, index, command) = match fact {
-            Fact::Indicated(node, _) if self.failures.has_failed(*node) => return Ok(()),
-            Fact::Indicated(node, Notice::Committed { index, command }) => (node, index, command),
-            Fact::Indicated(node, Notice::Restored { index, .. }) => {
+            Observation::Indicated(node, _) if self.failures.is_untrusted(*node) => return Ok(()),
+            Observation::Indicated(node, LogIndication::Committed { index, command }) => {
+                (node, index, command)
+            }
+            Observation::Indicated(node, LogIndication::Restored { index, .. }) => {
                 self.advance(*node, *index);
                 return Ok(());
             }
-            Fact::Crashed(node) => {
+            Observation::Crashed(node) => {
                 self.applied.remove(node);
                 return Ok(());
             }
@@ -113,11 +122,11 @@ impl<C: Payload> Property<ReplicatedLog<C>> for LogAgreement<C> {
         if known != command {
             let (here, there) = (summary(command), summary(known));
             let what = format!(
-                "node {} says {here} at {index}, where node {} said {there}",
+                "node {} committed {here} at index {index}, where node {} committed {there}",
                 node.0, other.0
             );
             return Err(Violation {
-                before: Some(*at),
+                conflicts_with: Some(*at),
                 ..Violation::new(moment, &[*node, *other], what)
             });
         }
@@ -132,7 +141,7 @@ impl<C: Payload> Property<ReplicatedLog<C>> for LogAgreement<C> {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.count, "commitment")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.count, "commitment")
     }
 }

@@ -1,33 +1,40 @@
-//! Log order: commands come in the order of the log, each once.
+//! The `log_order` property.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 
-use crate::replicated_log::port::{Notice, ReplicatedLog};
+use crate::replicated_log::port::{LogIndication, ReplicatedLog};
 
-/// The checker.
+/// Checks that the indexes that a replica commits or restores strictly increase within each incarnation. Each entry is
+/// therefore reported at most once and in log order.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct LogOrder {
     failures: FailurePattern,
-    /// The last index of each process in its present life.
+    /// The last index that each replica reported in its current incarnation.
     last: BTreeMap<NodeId, u64>,
     count: u64,
 }
 
 impl<C: Payload> Property<ReplicatedLog<C>> for LogOrder {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, ReplicatedLog<C>>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, ReplicatedLog<C>>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         let (node, index) = match fact {
-            Fact::Indicated(node, _) if self.failures.has_failed(*node) => return Ok(()),
-            Fact::Indicated(
+            Observation::Indicated(node, _) if self.failures.is_untrusted(*node) => return Ok(()),
+            Observation::Indicated(
                 node,
-                Notice::Committed { index, .. } | Notice::Restored { index, .. },
+                LogIndication::Committed { index, .. } | LogIndication::Restored { index, .. },
             ) => (*node, *index),
-            Fact::Crashed(node) => {
+            Observation::Crashed(node) => {
                 self.last.remove(node);
                 return Ok(());
             }
@@ -36,14 +43,14 @@ impl<C: Payload> Property<ReplicatedLog<C>> for LogOrder {
         self.count += 1;
         match self.last.insert(node, index) {
             Some(last) if index <= last => {
-                let what = format!("node {} says {index} after {last}", node.0);
+                let what = format!("node {} committed index {index} after {last}", node.0);
                 Err(Violation::new(moment, &[node], what))
             }
             _ => Ok(()),
         }
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.count, "commitment")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.count, "commitment")
     }
 }

@@ -1,29 +1,30 @@
-//! What can be measured at a replicated log: how long it has no leader, and how long a command takes.
+//! Metrics for a replicated log: election time, commit latency and the number of terms.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use sim_core::kernel::distribution::Distribution;
+use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::{
-    Course, End, Fact, Finding, Measure, Metric, Moment, Property, Quantity, Violation,
+    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
+    Violation, Windowing,
 };
 use sim_core::kernel::time::SimTime;
 
-use crate::replicated_log::port::{Demand, Notice, ReplicatedLog};
+use crate::replicated_log::port::{LogIndication, LogRequest, ReplicatedLog};
 
-/// The observer.
+/// An observer that measures leader elections and commits.
 #[derive(Clone, Debug, Hash)]
 pub struct Measures<C> {
     leader: Option<NodeId>,
-    /// Since when nobody leads.
+    /// The start of the current period without a leader, if any.
     alone: Option<SimTime>,
-    elections: Distribution,
+    elections: Histogram,
     last_term: u64,
     asked: BTreeMap<C, SimTime>,
-    commits: Distribution,
+    commits: Histogram,
 }
 
 impl<C> Default for Measures<C> {
@@ -33,50 +34,57 @@ impl<C> Default for Measures<C> {
 }
 
 impl<C> Measures<C> {
-    /// What it finds.
+    /// The metrics that this observer reports.
     pub const METRICS: &'static [Metric] = &[
-        Metric::times(
+        Metric::durations(
             "election_time",
             "time from the start, or from the crash of a leader, until the next one is elected",
         ),
-        Metric::times(
+        Metric::durations(
             "commit_latency",
-            "time from asking for a command until somebody says it",
+            "time from submitting a command until a node commits it",
         ),
-        Metric::number("terms", "the last term in which somebody led").with_course(Course::State),
+        Metric::number("terms", "the last term that had a leader")
+            .with_windowing(Windowing::LastValue),
     ];
 
-    /// For any number of processes.
+    /// Creates an observer for any number of replicas.
     #[must_use]
     pub fn new() -> Self {
         Measures {
             leader: None,
             alone: Some(SimTime::ZERO),
-            elections: Distribution::default(),
+            elections: Histogram::default(),
             last_term: 0,
             asked: BTreeMap::new(),
-            commits: Distribution::default(),
+            commits: Histogram::default(),
         }
     }
 }
 
 impl<C: Payload> Property<ReplicatedLog<C>> for Measures<C> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, ReplicatedLog<C>>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, ReplicatedLog<C>>,
+    ) -> Result<(), Violation> {
         match fact {
-            Fact::Indicated(node, Notice::Leader { term, leader }) if *leader == Some(*node) => {
+            Observation::Indicated(node, LogIndication::Leader { term, leader })
+                if *leader == Some(*node) =>
+            {
                 if let Some(since) = self.alone.take() {
                     self.elections.add(since, moment);
                 }
                 self.leader = *leader;
                 self.last_term = self.last_term.max(*term);
             }
-            Fact::Crashed(node) if self.leader == Some(*node) => {
+            Observation::Crashed(node) if self.leader == Some(*node) => {
                 self.alone.get_or_insert(moment.at);
             }
-            Fact::Requested(_, Demand::Append(command)) => {
+            Observation::Requested(_, LogRequest::Append(command)) => {
                 self.asked.entry(command.clone()).or_insert(moment.at);
             }
-            Fact::Indicated(_, Notice::Committed { command, .. }) => {
+            Observation::Indicated(_, LogIndication::Committed { command, .. }) => {
                 if let Some(asked) = self.asked.remove(command) {
                     self.commits.add(asked, moment);
                 }
@@ -86,19 +94,19 @@ impl<C: Payload> Property<ReplicatedLog<C>> for Measures<C> {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        let times = |name, times: &Distribution| Measure {
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        let times = |name, times: &Histogram| Measurement {
             name,
-            quantity: Quantity::Times(times.clone()),
+            value: MeasuredValue::Durations(times.clone()),
         };
-        let mut found: Vec<Measure> = vec![
+        let mut found: Vec<Measurement> = vec![
             times("election_time", &self.elections),
             times("commit_latency", &self.commits),
         ];
-        found.push(Measure {
+        found.push(Measurement {
             name: "terms",
-            quantity: Quantity::Count(self.last_term),
+            value: MeasuredValue::Count(self.last_term),
         });
-        Finding::Measured(found)
+        CheckResult::Measured(found)
     }
 }

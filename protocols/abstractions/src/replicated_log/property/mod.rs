@@ -1,4 +1,4 @@
-//! What a replicated log promises, and who checks it.
+//! Replicated log properties and their checkers.
 
 mod log_agreement;
 mod log_order;
@@ -11,7 +11,7 @@ mod tests;
 use alloc::boxed::Box;
 
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::{About, Kind, Property};
+use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
 
 use super::port::ReplicatedLog;
 pub use log_agreement::LogAgreement;
@@ -20,35 +20,35 @@ pub use measures::Measures;
 pub use no_lost_command::NoLostCommand;
 pub use single_leader::SingleLeader;
 
-/// The properties that can be asked of a replicated log.
-pub const ASKABLE: &[About] = &[
-    About {
+/// The properties that a scenario can assert for a replicated log.
+pub const ASKABLE: &[PropertyInfo] = &[
+    PropertyInfo {
         name: "log_agreement",
         number: "",
-        kind: Kind::Safety,
-        meaning: "No two processes commit different commands at one index, and none skips a command that another commits, in any incarnation.",
+        kind: PropertyKind::Safety,
+        description: "No two processes commit different commands at one index, and none skips a command that another commits, in any incarnation.",
     },
-    About {
+    PropertyInfo {
         name: "log_order",
         number: "",
-        kind: Kind::Safety,
-        meaning: "A process says each command once in a life, in the order of the log.",
+        kind: PropertyKind::Safety,
+        description: "Within one incarnation, a process commits each command once and in log order.",
     },
-    About {
+    PropertyInfo {
         name: "single_leader",
         number: "",
-        kind: Kind::Safety,
-        meaning: "Nobody hears of two leaders in one term, not even at different times.",
+        kind: PropertyKind::Safety,
+        description: "No two different leaders are ever reported for one term.",
     },
-    About {
+    PropertyInfo {
         name: "no_lost_command",
         number: "",
-        kind: Kind::Liveness,
-        meaning: "Every command that a correct process is asked to append is eventually committed.",
+        kind: PropertyKind::Liveness,
+        description: "Every command that is submitted to a correct process is eventually committed.",
     },
 ];
 
-/// The checker of the property `name`, if there is one.
+/// Returns the checker for the property `name`, or `None` if the name is unknown.
 #[must_use]
 pub fn checker<C: Payload>(name: &str) -> Option<Box<dyn Property<ReplicatedLog<C>>>> {
     Some(match name {

@@ -1,7 +1,4 @@
-//! No lost command: what a correct process is asked to append is committed in the end.
-//!
-//! It is enough that one process says so: another may have got a snapshot that has the command in it. Who crashes has forgotten what
-//! it was asked for. Equal commands are separate requests, and each needs a separate index.
+//! The `no_lost_command` property.
 
 use alloc::format;
 
@@ -9,14 +6,17 @@ use alloc::collections::BTreeSet;
 
 use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::{
-    End, Fact, FailurePattern, Finding, Moment, Obligations, Property, Violation,
+    CheckResult, FailurePattern, Moment, Obligations, Observation, Property, RunEnd, Violation,
 };
 use sim_core::kernel::summary::summary;
 
 use super::log_agreement::KEPT_MAX;
-use crate::replicated_log::port::{Demand, Notice, ReplicatedLog};
+use crate::replicated_log::port::{LogIndication, LogRequest, ReplicatedLog};
 
-/// The checker.
+/// Checks that every command that is submitted to a correct process is eventually committed.
+///
+/// One replica's report is sufficient, because the others may receive the command in a snapshot. A crash cancels the
+/// pending requests of that process. Equal commands are separate requests, and each needs a separate index.
 #[derive(Clone, Debug, Hash)]
 pub struct NoLostCommand<C> {
     failures: FailurePattern,
@@ -34,7 +34,7 @@ impl<C> Default for NoLostCommand<C> {
 }
 
 impl<C> NoLostCommand<C> {
-    /// For any number of processes.
+    /// Creates a checker for any number of replicas.
     #[must_use]
     pub const fn new() -> Self {
         NoLostCommand {
@@ -47,48 +47,54 @@ impl<C> NoLostCommand<C> {
 }
 
 impl<C: Payload> Property<ReplicatedLog<C>> for NoLostCommand<C> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, ReplicatedLog<C>>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, ReplicatedLog<C>>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match fact {
-            Fact::Requested(node, _) | Fact::Indicated(node, _)
-                if self.failures.has_failed(*node) => {}
-            Fact::Requested(node, Demand::Append(command)) => {
+            Observation::Requested(node, _) | Observation::Indicated(node, _)
+                if self.failures.is_untrusted(*node) => {}
+            Observation::Requested(node, LogRequest::Append(command)) => {
                 self.commands
-                    .owe((command.clone(), moment.event), moment, *node, ());
+                    .add((command.clone(), moment.event), moment, *node, ());
             }
-            Fact::Indicated(_, Notice::Committed { index, command })
+            Observation::Indicated(_, LogIndication::Committed { index, command })
                 if self.entries.insert((*index, command.clone())) =>
             {
                 if self.entries.len() > KEPT_MAX {
                     self.entries.pop_first();
                 }
-                let oldest = self.commands.first_from(&(command.clone(), 0));
+                let oldest = self.commands.first_key_from(&(command.clone(), 0));
                 if let Some(request) = oldest.filter(|(known, _)| known == command).cloned() {
                     self.commands.discharge(&request, moment);
                     self.committed += 1;
                 }
             }
-            Fact::Crashed(node) | Fact::Failed(node) | Fact::Excused(node) => {
-                self.commands.forgive(*node);
+            Observation::Crashed(node)
+            | Observation::Byzantine(node)
+            | Observation::Excluded(node) => {
+                self.commands.cancel_for_node(*node);
             }
-            Fact::Omitted(node) => self.commands.exempt(*node),
-            Fact::Disrupted(until) => self.commands.suspend(moment, *until),
-            Fact::Requested(..)
-            | Fact::Indicated(..)
-            | Fact::Recovered(_)
-            | Fact::Healed
-            | Fact::Away(_) => (),
+            Observation::Omitted(node) => self.commands.exempt(*node),
+            Observation::Disrupted(until) => self.commands.suspend(moment, *until),
+            Observation::Requested(..)
+            | Observation::Indicated(..)
+            | Observation::Recovered(_)
+            | Observation::Healed
+            | Observation::Away(_) => (),
         }
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
-        let held = Finding::held(self.committed, "command");
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let held = CheckResult::held(self.committed, "command");
         self.commands
-            .settle(end, "command", held, |(command, _), asked, fate| {
-                let fate = fate.told("was committed", "was never committed");
+            .finish(end, "command", held, |(command, _), asked, fate| {
+                let fate = fate.describe("was committed", "was never committed");
                 let (node, command) = (asked.node.0, summary(command));
-                format!("node {node} was asked to append {command}, which {fate}")
+                format!("node {node} submitted {command}, which {fate}")
             })
     }
 }

@@ -1,32 +1,39 @@
-//! Single leader: one term, one leader. It is what is seen of election safety (Ongaro and Ousterhout 2014, fig. 3) at the port.
+//! The `single_leader` property.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 
-use crate::replicated_log::port::{Notice, ReplicatedLog};
+use crate::replicated_log::port::{LogIndication, ReplicatedLog};
 
-/// How many terms are remembered.
+/// The maximum number of terms that the checker stores.
 const KEPT_MAX: usize = 4096;
 
-/// The checker.
+/// Checks that all replicas that report a leader for a term report the same leader. This is Election Safety (Ongaro and
+/// Ousterhout 2014, fig. 3) as observed at the port.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct SingleLeader {
     failures: FailurePattern,
-    /// Who leads in a term, and since when that is known.
+    /// The leader of each term, and the moment at which it was first reported.
     leaders: BTreeMap<u64, (NodeId, Moment)>,
     count: u64,
 }
 
 impl<C: Payload> Property<ReplicatedLog<C>> for SingleLeader {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, ReplicatedLog<C>>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
-        let Fact::Indicated(
+    fn observe(
+        &mut self,
+        moment: Moment,
+        fact: &Observation<'_, ReplicatedLog<C>>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
+        let Observation::Indicated(
             node,
-            Notice::Leader {
+            LogIndication::Leader {
                 term,
                 leader: Some(leader),
             },
@@ -34,7 +41,7 @@ impl<C: Payload> Property<ReplicatedLog<C>> for SingleLeader {
         else {
             return Ok(());
         };
-        if self.failures.has_failed(*node) {
+        if self.failures.is_untrusted(*node) {
             return Ok(());
         }
         if !self.leaders.contains_key(term) {
@@ -43,11 +50,11 @@ impl<C: Payload> Property<ReplicatedLog<C>> for SingleLeader {
         let (known, since) = *self.leaders.entry(*term).or_insert((*leader, moment));
         if known != *leader {
             let what = format!(
-                "node {} hears that node {} leads in term {term}, where node {} did",
+                "node {} reported node {} as the leader of term {term}, which node {} already led",
                 node.0, leader.0, known.0
             );
             return Err(Violation {
-                before: Some(since),
+                conflicts_with: Some(since),
                 ..Violation::new(moment, &[*leader, known], what)
             });
         }
@@ -57,7 +64,7 @@ impl<C: Payload> Property<ReplicatedLog<C>> for SingleLeader {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.count, "leader")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.count, "leader")
     }
 }

@@ -1,19 +1,19 @@
-//! Each checker objects to its own mistake and to no other.
+//! Tests that each checker detects violations of exactly one property.
 
 use alloc::boxed::Box;
 use alloc::vec;
 use alloc::vec::Vec;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{Disruptions, End, Fact, Finding, Moment, Property};
-use sim_core::kernel::time::{SimTime, Span};
+use sim_core::kernel::property::{CheckResult, Disruptions, Moment, Observation, Property, RunEnd};
+use sim_core::kernel::time::{SimDuration, SimTime};
 
 use super::{ASKABLE, checker};
-use crate::replicated_log::{Demand, Notice, ReplicatedLog};
+use crate::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
 
 type Port = ReplicatedLog<char>;
 
-/// What process says or is asked for, or that it crashes.
+/// A request, an indication or a crash. The first field is the node.
 enum Step {
     Asked(u32, char),
     Said(u32, u64, char),
@@ -23,11 +23,12 @@ enum Step {
 
 use Step::{Asked, Crashed, Leads, Said};
 
-/// The names of the properties that these steps break, if nothing comes after them.
+/// Returns the names of the properties that are violated by a run that consists of these steps.
 fn broken(steps: &[Step]) -> Vec<&'static str> {
     let mut broken = Vec::new();
     for about in ASKABLE {
-        let mut property: Box<dyn Property<Port>> = checker(about.name).expect("it is askable");
+        let mut property: Box<dyn Property<Port>> =
+            checker(about.name).expect("every assertable property has a checker");
         let (mut moment, mut holds) = (
             Moment {
                 at: SimTime::ZERO,
@@ -40,35 +41,35 @@ fn broken(steps: &[Step]) -> Vec<&'static str> {
             let (asked, said);
             let fact = match step {
                 Asked(node, command) => {
-                    asked = Demand::Append(*command);
-                    Fact::Requested(NodeId(*node), &asked)
+                    asked = LogRequest::Append(*command);
+                    Observation::Requested(NodeId(*node), &asked)
                 }
                 Said(node, index, command) => {
-                    said = Notice::Committed {
+                    said = LogIndication::Committed {
                         index: *index,
                         command: *command,
                     };
-                    Fact::Indicated(NodeId(*node), &said)
+                    Observation::Indicated(NodeId(*node), &said)
                 }
                 Leads(node, term, leader) => {
-                    said = Notice::Leader {
+                    said = LogIndication::Leader {
                         term: *term,
                         leader: Some(NodeId(*leader)),
                     };
-                    Fact::Indicated(NodeId(*node), &said)
+                    Observation::Indicated(NodeId(*node), &said)
                 }
-                Crashed(node) => Fact::Crashed(NodeId(*node)),
+                Crashed(node) => Observation::Crashed(NodeId(*node)),
             };
-            holds = holds && property.see(moment, &fact).is_ok();
+            holds = holds && property.observe(moment, &fact).is_ok();
         }
-        let end = End {
+        let end = RunEnd {
             at: SimTime::ZERO,
             complete: true,
-            quiet_since: Some(SimTime::ZERO),
-            within: Span::from_secs(1),
+            idle_since: Some(SimTime::ZERO),
+            within: SimDuration::from_secs(1),
             disruptions: Disruptions::new(),
         };
-        if !holds || matches!(property.finish(&end), Finding::Violated(_)) {
+        if !holds || matches!(property.finish(&end), CheckResult::Violated(_)) {
             broken.push(about.name);
         }
     }

@@ -1,40 +1,42 @@
-//! At most once: no call has an effect twice, on whichever servers.
-//!
-//! A request that only reads has no effect, and neither has one that is refused. What failed servers do is not looked at.
+//! The at-most-once property of remote calls.
 
 use alloc::collections::VecDeque;
 use alloc::format;
 
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use sim_core::kernel::summary::summary;
 
 use super::call_set::CallSet;
-use super::observer::{Observation, Observer, Occurrence};
-use crate::rpc::port::{Key, Rpc};
+use super::observer::{Observer, Occurrence, RpcObservation};
+use crate::rpc::port::{IdempotencyKey, Rpc};
 use crate::rpc::service::Service;
 
-/// The checker.
+/// A checker for at-most-once semantics: no call takes effect twice, whether on the same server or on different
+/// servers.
+///
+/// Read-only requests and requests that the service rejects have no effect. Replaying a logged effect during recovery
+/// does not count as a second effect. Executions on Byzantine or excluded servers are ignored.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct AtMostOnceEffect {
     observer: Observer,
     effects: EffectSet,
     count: u64,
-    /// Calls that were carried out and changed nothing.
+    /// The number of executions that the service rejected without changing its state.
     refused: u64,
 }
 
-/// Which calls have had an effect.
+/// The set of calls that have taken effect.
 ///
-/// A call that only reads has none and leaves a gap between those that had: it is put in as soon as it begins, so that
-/// nothing is to be remembered of it.
+/// A read-only call never takes effect, so it would leave a permanent gap in the sequence numbers. It is inserted as
+/// soon as it starts, which keeps the [`CallSet`] compact.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct EffectSet {
     had: CallSet,
-    /// When the last effects were, to say when a call had its first.
-    last: VecDeque<(Key, Moment)>,
+    /// The most recent effects and their times, so that a violation can cite the first effect of a duplicated call.
+    last: VecDeque<(IdempotencyKey, Moment)>,
 }
 
-/// How many effects are remembered with their times.
+/// The maximum number of effects whose times are retained.
 const LAST_MAX: usize = 4096;
 
 impl EffectSet {
@@ -45,27 +47,27 @@ impl EffectSet {
         }
     }
 
-    /// Takes note of an effect.
+    /// Records an observation and returns whether it is the first effect of a call.
     ///
     /// # Errors
-    /// If a call has an effect, and has had one.
+    /// Returns a violation if the call has already taken effect.
     pub(super) fn see<S: Service>(
         &mut self,
         moment: Moment,
-        observation: &Observation<'_, S>,
+        observation: &RpcObservation<'_, S>,
     ) -> Result<bool, Violation> {
         match observation {
-            Observation::Begun { key, request, .. } if S::reads(request) => {
+            RpcObservation::Begun { key, request, .. } if S::is_read_only(request) => {
                 self.had.insert(*key);
                 Ok(false)
             }
-            Observation::Executed {
+            RpcObservation::Executed {
                 server,
                 executed,
                 honest: true,
                 occurrence: Occurrence::New | Occurrence::Rewound,
             } if executed.effect.is_some()
-                && !S::reads(&executed.request)
+                && !S::is_read_only(&executed.request)
                 && S::took_effect(&executed.request, &executed.reply) =>
             {
                 let key = executed.key;
@@ -77,14 +79,15 @@ impl EffectSet {
                     return Ok(true);
                 }
                 let mut last = self.last.iter().rev();
-                let before = last.find(|(known, _)| *known == key).map(|(_, at)| *at);
-                let when = before.map_or_else(|| "before".into(), |at| format!("at {}ms", at.at));
+                let conflicts_with = last.find(|(known, _)| *known == key).map(|(_, at)| *at);
+                let when =
+                    conflicts_with.map_or_else(|| "before".into(), |at| format!("at {}ms", at.at));
                 let (node, request) = (server.0, summary(&executed.request));
                 let what = format!(
-                    "node {node} carried out {key} {request}, which had had its effect {when}"
+                    "node {node} executed {key} {request}, which had already taken effect {when}"
                 );
                 Err(Violation {
-                    before,
+                    conflicts_with,
                     ..Violation::new(moment, &[*server, key.client], what)
                 })
             }
@@ -99,7 +102,7 @@ impl EffectSet {
 }
 
 impl AtMostOnceEffect {
-    /// For any number of processes.
+    /// Creates a checker for any number of processes.
     #[must_use]
     pub const fn new() -> Self {
         AtMostOnceEffect {
@@ -112,10 +115,10 @@ impl AtMostOnceEffect {
 }
 
 impl<S: Service> Property<Rpc<S>> for AtMostOnceEffect {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Rpc<S>>) -> Result<(), Violation> {
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
         if let Some(observation) = self.observer.see(moment, fact) {
             self.count += u64::from(self.effects.see(moment, &observation)?);
-            if let Observation::Executed { executed, .. } = &observation {
+            if let RpcObservation::Executed { executed, .. } = &observation {
                 let took_effect = S::took_effect(&executed.request, &executed.reply);
                 self.refused += u64::from(!took_effect);
             }
@@ -123,10 +126,10 @@ impl<S: Service> Property<Rpc<S>> for AtMostOnceEffect {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
         match (self.count, self.refused) {
-            (0, 1..) => Finding::Held("no call had an effect".into()),
-            (count, _) => Finding::held(count, "effect"),
+            (0, 1..) => CheckResult::Held("no call had an effect".into()),
+            (count, _) => CheckResult::held(count, "effect"),
         }
     }
 }
@@ -141,7 +144,7 @@ mod tests {
     use crate::rpc::CounterReply::Is;
     use crate::rpc::CounterRequest::{Add, Read};
 
-    /// Two effects are neither one at most nor exactly one, and that is all.
+    /// A duplicate effect violates the at-most-once and exactly-once properties, and no others.
     #[test]
     fn a_retry_that_is_carried_out_again_is_caught() {
         let mut panel = panel::<Counter>();
@@ -162,11 +165,12 @@ mod tests {
         harness.execute(2, call, Add(1), Is(1), Some(1));
         assert_eq!(
             harness.executed(3, call, Add(1), Is(1), Some(1)),
-            Err("node 3 carried out #0.1 Add(1), which had had its effect at 0.000ms".into())
+            Err("node 3 executed #0.1 Add(1), which had already taken effect at 0.000ms".into())
         );
     }
 
-    /// Its last effect only, and only in the instant of its recovery; and what it could not say before is new.
+    /// A server may repeat only its last effect, and only at the instant of recovery. An effect that it had not
+    /// reported before the crash counts as new.
     #[test]
     fn what_a_server_says_again_as_it_recovers_is_no_second_effect() {
         let mut harness = Harness::new(AtMostOnceEffect::new());
@@ -174,12 +178,12 @@ mod tests {
         harness.execute(2, one, Add(1), Is(1), Some(1));
         harness.execute(3, two, Add(1), Is(1), Some(1));
         harness.wait(5);
-        harness.fact(&Fact::Crashed(NodeId(2))).unwrap();
-        harness.fact(&Fact::Recovered(NodeId(2))).unwrap();
+        harness.fact(&Observation::Crashed(NodeId(2))).unwrap();
+        harness.fact(&Observation::Recovered(NodeId(2))).unwrap();
         harness.execute(2, one, Add(1), Is(1), Some(1));
         assert!(
             harness.executed(2, two, Add(1), Is(2), Some(2)).is_err(),
-            "it did so before it crashed, and could not say it"
+            "an effect that was not reported before the crash is new"
         );
         harness.wait(1);
         assert!(harness.executed(2, one, Add(1), Is(1), Some(1)).is_err());
@@ -189,7 +193,7 @@ mod tests {
     fn reads_and_failed_servers_have_no_effects() {
         let mut harness = Harness::new(AtMostOnceEffect::new());
         let (read, add) = (harness.begin(0, Read), harness.begin(0, Add(1)));
-        harness.fact(&Fact::Failed(NodeId(3))).unwrap();
+        harness.fact(&Observation::Byzantine(NodeId(3))).unwrap();
         for effect in 1..3 {
             harness.execute(2, read, Read, Is(0), None);
             harness.execute(3, add, Add(1), Is(1), Some(effect));

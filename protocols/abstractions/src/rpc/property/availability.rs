@@ -3,19 +3,20 @@
 use alloc::collections::BTreeSet;
 use alloc::vec;
 
-use sim_core::kernel::distribution::Distribution;
+use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::property::{
-    Course, End, Fact, Finding, Measure, Metric, Moment, Property, Quantity, Violation,
+    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
+    Violation, Windowing,
 };
-use sim_core::kernel::time::{SimTime, Span};
+use sim_core::kernel::time::{SimDuration, SimTime};
 
-use super::observer::{Observation, Observer};
-use crate::rpc::{Key, Outcome, Rpc, Service};
+use super::observer::{Observer, RpcObservation};
+use crate::rpc::{CallOutcome, IdempotencyKey, Rpc, Service};
 
 /// A stall counts as unavailability once it has lasted this long.
-const GRACE_PERIOD: Span = Span::from_secs(1);
+const GRACE_PERIOD: SimDuration = SimDuration::from_secs(1);
 
-/// Measures stalls: periods in which a call is pending or has failed, and no call succeeds.
+/// A collector that measures stalls: periods in which a call is pending or has failed, and no call succeeds.
 ///
 /// `success_ratio` covers only the calls that ended, so it stays at 1 during an outage in which
 /// clients keep retrying. A stall starts when a call begins and ends with the next success of any
@@ -23,31 +24,31 @@ const GRACE_PERIOD: Span = Span::from_secs(1);
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Availability {
     observer: Observer,
-    pending: BTreeSet<Key>,
+    pending: BTreeSet<IdempotencyKey>,
     completed: u64,
     /// Counts of unsuccessful calls, in the order of [`Availability::FAILURES`].
     failures: [u64; 4],
     stalled_since: Option<SimTime>,
     /// Whether a call has failed during the current stall.
     has_failure: bool,
-    stalls: Distribution,
-    unavailable: Span,
+    stalls: Histogram,
+    unavailable: SimDuration,
 }
 
 impl Availability {
-    /// The metrics that it reports.
+    /// The metrics that this collector reports.
     pub const METRICS: &'static [Metric] = &[
         Metric::number(
             "availability",
             "share of the time in which the service was available; it is unavailable after 1s of pending or failed calls without a success",
         ),
-        Metric::times(
+        Metric::durations(
             "downtime",
             "periods in which a call was pending or had failed and no call succeeded; `max(downtime)` is the longest outage",
         )
-        .with_course(Course::Whole),
+        .with_windowing(Windowing::WholeRun),
         Metric::number("pending_calls", "remote calls that have begun and not ended")
-            .with_course(Course::State),
+            .with_windowing(Windowing::LastValue),
         Metric::number("completed_calls", "remote calls that ended, with any outcome"),
         Metric::number("rejected_calls", "remote calls that the server rejected"),
         Metric::number("unsent_calls", "remote calls that a circuit breaker, bulkhead or deadline stopped before they were sent"),
@@ -71,31 +72,33 @@ impl Availability {
                 .since(since)
                 .as_nanos()
                 .saturating_sub(GRACE_PERIOD.as_nanos());
-            self.unavailable = self.unavailable.saturating_add(Span::from_nanos(excess));
+            self.unavailable = self
+                .unavailable
+                .saturating_add(SimDuration::from_nanos(excess));
         }
         self.has_failure = false;
     }
 }
 
 impl<S: Service> Property<Rpc<S>> for Availability {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Rpc<S>>) -> Result<(), Violation> {
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
         match self.observer.see(moment, fact) {
-            Some(Observation::Begun { key, .. }) => {
+            Some(RpcObservation::Begun { key, .. }) => {
                 self.pending.insert(key);
             }
-            Some(Observation::Ended { key, outcome, .. }) => {
+            Some(RpcObservation::Ended { key, outcome, .. }) => {
                 self.pending.remove(&key);
                 self.completed += 1;
                 self.has_failure = true;
                 match outcome {
-                    Outcome::Success(_) => self.end_stall(moment),
-                    Outcome::Refused => self.failures[0] += 1,
-                    Outcome::Failed(_) => self.failures[1] += 1,
-                    Outcome::Expired => self.failures[2] += 1,
-                    Outcome::Unknown => self.failures[3] += 1,
+                    CallOutcome::Success(_) => self.end_stall(moment),
+                    CallOutcome::Refused => self.failures[0] += 1,
+                    CallOutcome::Failed(_) => self.failures[1] += 1,
+                    CallOutcome::Expired => self.failures[2] += 1,
+                    CallOutcome::Unknown => self.failures[3] += 1,
                 }
             }
-            Some(Observation::Crashed(node) | Observation::Failed(node)) => {
+            Some(RpcObservation::Crashed(node) | RpcObservation::Failed(node)) => {
                 self.pending.retain(|key| key.client != node);
             }
             _ => return Ok(()),
@@ -108,25 +111,34 @@ impl<S: Service> Property<Rpc<S>> for Availability {
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
         self.end_stall(Moment {
             at: end.at,
             event: 0,
         });
-        let measure = |name, quantity| Measure { name, quantity };
+        let measure = |name, value| Measurement { name, value };
         let mut measures = vec![
-            measure("downtime", Quantity::Times(self.stalls.clone())),
-            measure("pending_calls", Quantity::Count(self.pending.len() as u64)),
-            measure("completed_calls", Quantity::Count(self.completed)),
+            measure("downtime", MeasuredValue::Durations(self.stalls.clone())),
+            measure(
+                "pending_calls",
+                MeasuredValue::Count(self.pending.len() as u64),
+            ),
+            measure("completed_calls", MeasuredValue::Count(self.completed)),
         ];
         let failures = Availability::FAILURES.into_iter().zip(self.failures);
-        measures.extend(failures.map(|(name, count)| measure(name, Quantity::Count(count))));
-        let whole = end.at.as_nanos();
-        // Without a call there is no evidence either way.
-        if whole > 0 && self.stalls.count() > 0 {
-            let part = whole.saturating_sub(self.unavailable.as_nanos());
-            measures.push(measure("availability", Quantity::Ratio { part, whole }));
+        measures.extend(failures.map(|(name, count)| measure(name, MeasuredValue::Count(count))));
+        let denominator = end.at.as_nanos();
+        // Availability is undefined for a run without calls.
+        if denominator > 0 && self.stalls.count() > 0 {
+            let numerator = denominator.saturating_sub(self.unavailable.as_nanos());
+            measures.push(measure(
+                "availability",
+                MeasuredValue::Ratio {
+                    numerator,
+                    denominator,
+                },
+            ));
         }
-        Finding::Measured(measures)
+        CheckResult::Measured(measures)
     }
 }

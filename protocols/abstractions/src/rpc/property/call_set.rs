@@ -1,38 +1,38 @@
-//! A set of calls in bounded memory: numbers that follow each other take no room, others a bit each.
+//! A compact set of idempotency keys.
 
 use alloc::collections::BTreeMap;
 
 use sim_core::kernel::id::NodeId;
 
-use crate::rpc::port::Key;
+use crate::rpc::port::IdempotencyKey;
 
-/// A set of calls.
+/// A set of calls, stored as one bitmap of sequence numbers per client.
 ///
-/// Numbers are kept in blocks of 64. A block that is full, and before which all are, is forgotten; so a set into which nearly
-/// all calls get takes a few words a client, and one that calls get into here and there a block for 64 of them at most.
+/// The bitmap consists of 64-bit blocks, and a counter replaces the leading full blocks. A set without gaps therefore
+/// takes a few words per client. A sparse set takes at most one block per 64 sequence numbers.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct CallSet {
-    /// By client, life and part: each counts for itself.
+    /// One bitmap for each combination of client, incarnation and part.
     clients: BTreeMap<(NodeId, u32, u32), ClientBlocks>,
 }
 
 #[derive(Clone, Debug, Default, Hash)]
 struct ClientBlocks {
-    /// So many blocks from the first are full.
+    /// The number of leading blocks that are full and no longer stored.
     full: u32,
     blocks: BTreeMap<u32, u64>,
 }
 
 impl CallSet {
-    /// The empty set.
+    /// Creates an empty set.
     pub(super) const fn new() -> Self {
         CallSet {
             clients: BTreeMap::new(),
         }
     }
 
-    /// Puts a call in; true if it was not there yet.
-    pub(super) fn insert(&mut self, key: Key) -> bool {
+    /// Inserts a call. Returns `true` if it was not already present.
+    pub(super) fn insert(&mut self, key: IdempotencyKey) -> bool {
         let (block, bit) = place(key);
         let client = self.clients.entry(client_of(key)).or_default();
         if block < client.full {
@@ -48,8 +48,8 @@ impl CallSet {
         new
     }
 
-    /// Is a call in it?
-    pub(super) fn contains(&self, key: Key) -> bool {
+    /// Returns whether the set contains the call.
+    pub(super) fn contains(&self, key: IdempotencyKey) -> bool {
         let (block, bit) = place(key);
         self.clients.get(&client_of(key)).is_some_and(|client| {
             block < client.full
@@ -60,7 +60,7 @@ impl CallSet {
         })
     }
 
-    /// How many things are remembered.
+    /// Returns the number of stored entries, as a measure of memory use.
     #[cfg(test)]
     pub(super) fn entries(&self) -> usize {
         let of = |client: &ClientBlocks| 1 + client.blocks.len();
@@ -68,13 +68,14 @@ impl CallSet {
     }
 }
 
-const fn client_of(key: Key) -> (NodeId, u32, u32) {
+const fn client_of(key: IdempotencyKey) -> (NodeId, u32, u32) {
     (key.client, key.incarnation, key.part)
 }
 
-/// Calls are numbered from 1; a zero, which nobody uses, comes last.
-const fn place(key: Key) -> (u32, u64) {
-    let number = key.number.wrapping_sub(1);
+/// Returns the block index and the bit mask of a call. Sequence numbers start at 1, so the unused number 0 wraps around
+/// to the last bit.
+const fn place(key: IdempotencyKey) -> (u32, u64) {
+    let number = key.seq.wrapping_sub(1);
     (number / 64, 1 << (number % 64))
 }
 
@@ -82,11 +83,11 @@ const fn place(key: Key) -> (u32, u64) {
 mod tests {
     use super::*;
 
-    const fn key(client: u32, number: u32) -> Key {
-        Key {
+    const fn key(client: u32, seq: u32) -> IdempotencyKey {
+        IdempotencyKey {
             client: NodeId(client),
             incarnation: 0,
-            number,
+            seq,
             part: 0,
         }
     }
@@ -97,21 +98,24 @@ mod tests {
         for number in (1..=200).rev().chain([0, u32::MAX]) {
             assert!(!call_set.contains(key(7, number)), "{number}");
             assert!(call_set.insert(key(7, number)), "{number} is new");
-            assert!(!call_set.insert(key(7, number)), "{number} is known");
+            assert!(
+                !call_set.insert(key(7, number)),
+                "{number} is already present"
+            );
             assert!(call_set.contains(key(7, number)), "{number}");
         }
         assert!(!call_set.contains(key(7, 201)) && !call_set.contains(key(8, 1)));
-        let again = Key {
+        let again = IdempotencyKey {
             incarnation: 1,
             ..key(7, 1)
         };
-        let part = Key {
+        let part = IdempotencyKey {
             part: 1,
             ..key(7, 1)
         };
         assert!(
             call_set.insert(again) && call_set.insert(part),
-            "other calls"
+            "another incarnation or part identifies a different call"
         );
     }
 

@@ -1,35 +1,36 @@
-//! Deadlines respected: a call that has a deadline ends no later.
-//!
-//! The deadline is on the client's monotonic clock, and the checker looks at true time: it trusts that the clock runs true. A
-//! client that is paused beyond its deadline does not respect it. One that crashes has no deadlines any more.
+//! The deadline property of remote calls.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use sim_core::kernel::summary::summary;
-use sim_core::kernel::time::{SimTime, Span};
+use sim_core::kernel::time::{SimDuration, SimTime};
 
-use super::observer::{Observation, Observer};
-use crate::rpc::port::{Key, Rpc};
+use super::observer::{Observer, RpcObservation};
+use crate::rpc::port::{IdempotencyKey, Rpc};
 use crate::rpc::service::Service;
 
-/// The checker.
+/// A checker for deadlines: every call that has a deadline ends at or before that deadline, with any outcome.
+///
+/// The client measures the deadline on its monotonic clock, but the checker uses simulated time, so it assumes that the
+/// clock does not drift. A client that is paused past a deadline violates the property. The deadlines of a client are
+/// canceled when it crashes, becomes Byzantine or is excluded.
 #[derive(Clone, Debug, Hash)]
 pub struct DeadlineRespected<S: Service> {
     observer: Observer,
-    open: BTreeMap<Key, Open<S::Request>>,
-    /// The open calls, by when they are to be over.
-    due: BTreeSet<(SimTime, Key)>,
+    open: BTreeMap<IdempotencyKey, Open<S::Request>>,
+    /// The pending calls, ordered by absolute deadline.
+    due: BTreeSet<(SimTime, IdempotencyKey)>,
     ended: u64,
 }
 
-/// A call under way that has a deadline.
+/// A pending call that has a deadline.
 #[derive(Clone, Debug, Hash)]
 struct Open<Q> {
     since: Moment,
     request: Q,
-    deadline: Span,
+    deadline: SimDuration,
 }
 
 impl<Q> Open<Q> {
@@ -45,7 +46,7 @@ impl<S: Service> Default for DeadlineRespected<S> {
 }
 
 impl<S: Service> DeadlineRespected<S> {
-    /// For any number of processes.
+    /// Creates a checker for any number of processes.
     #[must_use]
     pub const fn new() -> Self {
         DeadlineRespected {
@@ -56,7 +57,7 @@ impl<S: Service> DeadlineRespected<S> {
         }
     }
 
-    /// The call that was to be over first, if `is_past` says so of its time.
+    /// Returns a violation for the call with the earliest deadline if `is_past` holds for that deadline.
     fn overdue(&self, is_past: impl Fn(SimTime) -> bool) -> Option<Violation> {
         let (due, key) = *self.due.first().filter(|(due, _)| is_past(*due))?;
         let open = self.open.get(&key)?;
@@ -70,19 +71,19 @@ impl<S: Service> DeadlineRespected<S> {
         Some(Violation::new(open.since, &[key.client], what))
     }
 
-    fn close(&mut self, key: Key) -> bool {
+    fn close(&mut self, key: IdempotencyKey) -> bool {
         let open = self.open.remove(&key);
         open.is_some_and(|open| self.due.remove(&(open.due(), key)))
     }
 }
 
 impl<S: Service> Property<Rpc<S>> for DeadlineRespected<S> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Rpc<S>>) -> Result<(), Violation> {
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
         if let Some(violation) = self.overdue(|due| due < moment.at) {
             return Err(violation);
         }
         match self.observer.see(moment, fact) {
-            Some(Observation::Begun {
+            Some(RpcObservation::Begun {
                 key,
                 request,
                 deadline: Some(deadline),
@@ -96,8 +97,8 @@ impl<S: Service> Property<Rpc<S>> for DeadlineRespected<S> {
                 self.due.insert((open.due(), key));
                 self.open.insert(key, open);
             }
-            Some(Observation::Ended { key, .. }) => self.ended += u64::from(self.close(key)),
-            Some(Observation::Crashed(node) | Observation::Failed(node)) => {
+            Some(RpcObservation::Ended { key, .. }) => self.ended += u64::from(self.close(key)),
+            Some(RpcObservation::Crashed(node) | RpcObservation::Failed(node)) => {
                 self.open.retain(|key, _| key.client != node);
                 self.due.retain(|(_, key)| key.client != node);
             }
@@ -106,10 +107,12 @@ impl<S: Service> Property<Rpc<S>> for DeadlineRespected<S> {
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
-        let is_past = |due| end.quiet_since.is_some() || end.has_passed(due);
-        self.overdue(is_past)
-            .map_or_else(|| Finding::held(self.ended, "deadline"), Finding::Violated)
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let is_past = |due| end.idle_since.is_some() || end.has_passed(due);
+        self.overdue(is_past).map_or_else(
+            || CheckResult::held(self.ended, "deadline"),
+            CheckResult::Violated,
+        )
     }
 }
 
@@ -121,7 +124,7 @@ mod tests {
     use super::*;
     use crate::rpc::CounterReply::Is;
     use crate::rpc::CounterRequest::{Add, Read};
-    use crate::rpc::{Counter, Outcome};
+    use crate::rpc::{CallOutcome, Counter};
 
     fn harness() -> Harness<DeadlineRespected<Counter>> {
         Harness::new(DeadlineRespected::new())
@@ -144,10 +147,10 @@ mod tests {
         let calls = [100, 100].map(|deadline| harness.follow(0, Read, Some(deadline)));
         harness.begin(1, Read);
         harness.wait(100);
-        harness.end_as(calls[0], Outcome::Unknown);
+        harness.end_as(calls[0], CallOutcome::Unknown);
         harness.wait(1);
         assert_eq!(
-            harness.ended(calls[1], Outcome::Unknown),
+            harness.ended(calls[1], CallOutcome::Unknown),
             Err(
                 "node 0 began #0.2 Read at 0.000ms with a deadline of 100ms, \
                  and it had not ended at 100.000ms"
@@ -162,11 +165,15 @@ mod tests {
         harness.follow(0, Read, Some(100));
         harness.wait(50);
         harness.follow(1, Read, Some(100));
-        harness.fact(&Fact::Crashed(NodeId(0))).unwrap();
+        harness.fact(&Observation::Crashed(NodeId(0))).unwrap();
         harness.wait(51);
-        assert_eq!(harness.fact(&Fact::Healed), Ok(()), "who crashed is exempt");
+        assert_eq!(
+            harness.fact(&Observation::Healed),
+            Ok(()),
+            "a crashed client is exempt"
+        );
         harness.wait(50);
-        assert!(harness.fact(&Fact::Healed).is_err());
+        assert!(harness.fact(&Observation::Healed).is_err());
     }
 
     #[test]
@@ -176,15 +183,15 @@ mod tests {
         harness.wait(99);
         assert_eq!(
             harness.break_off(),
-            Finding::NotExercised,
-            "there is time left"
+            CheckResult::NotExercised,
+            "the deadline has not passed yet"
         );
         assert!(
-            matches!(harness.finish(), Finding::Violated(_)),
-            "nothing will happen any more"
+            matches!(harness.finish(), CheckResult::Violated(_)),
+            "the call can never end because the system is idle"
         );
         harness.wait(1);
-        assert!(matches!(harness.break_off(), Finding::Violated(_)));
+        assert!(matches!(harness.break_off(), CheckResult::Violated(_)));
     }
 
     #[test]
@@ -193,9 +200,9 @@ mod tests {
         for _ in 0..1_000 {
             let call = harness.follow(0, Read, Some(100));
             harness.wait(1);
-            harness.end_as(call, Outcome::Unknown);
+            harness.end_as(call, CallOutcome::Unknown);
             assert!(harness.checker.open.is_empty() && harness.checker.due.is_empty());
         }
-        assert_eq!(harness.finish(), Finding::Held("1000 deadlines".into()));
+        assert_eq!(harness.finish(), CheckResult::Held("1000 deadlines".into()));
     }
 }

@@ -1,20 +1,23 @@
-//! Every call answered: what is asked of a correct client begins, and what begins ends.
-//!
-//! Any outcome is an answer, that nothing is known among them. A client that crashes forgets what it was asked: nothing is
-//! owed to it any more.
+//! The termination property of remote calls.
 
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Obligations, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, Moment, Obligations, Observation, Property, RunEnd, Violation,
+};
 use sim_core::kernel::summary::summary;
 use sim_core::kernel::time::SimTime;
 
-use super::observer::{Observation, Observer};
-use crate::rpc::port::{Key, Rpc};
+use super::observer::{Observer, RpcObservation};
+use crate::rpc::port::{IdempotencyKey, Rpc};
 use crate::rpc::service::Service;
 
-/// The checker.
+/// A checker for call termination: every call that is requested at a correct client eventually starts, and every call
+/// that starts at a correct client eventually ends.
+///
+/// Any outcome ends a call, including `Unknown`. A crash cancels the pending calls of the client. Clients that are
+/// Byzantine, are excluded or have omitted a message are not checked.
 #[derive(Clone, Debug, Hash)]
 pub struct EveryCallAnswered<S: Service> {
     observer: Observer,
@@ -22,13 +25,13 @@ pub struct EveryCallAnswered<S: Service> {
     ended: u64,
 }
 
-/// What a client waits for.
+/// An event that must eventually occur at a client.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum Waiting<Q> {
-    /// A call that it is asked for begins. Of requests that look alike the oldest begins first.
+    /// The start of a requested call. Identical requests are matched in FIFO order.
     Begin(NodeId, Q, Moment),
-    /// A call ends.
-    End(Key),
+    /// The end of a call.
+    End(IdempotencyKey),
 }
 
 impl<S: Service> Default for EveryCallAnswered<S> {
@@ -38,7 +41,7 @@ impl<S: Service> Default for EveryCallAnswered<S> {
 }
 
 impl<S: Service> EveryCallAnswered<S> {
-    /// For any number of processes.
+    /// Creates a checker for any number of processes.
     #[must_use]
     pub const fn new() -> Self {
         EveryCallAnswered {
@@ -48,14 +51,15 @@ impl<S: Service> EveryCallAnswered<S> {
         }
     }
 
-    /// What was asked for has begun; a call that follows from another was not asked for.
+    /// Discharges the oldest request that matches a started call, if there is one. A follow-up call has no request of
+    /// its own.
     fn on_begun(&mut self, moment: Moment, client: NodeId, request: &S::Request) {
         let first = Moment {
             at: SimTime::ZERO,
             event: 0,
         };
         let asked = Waiting::Begin(client, request.clone(), first);
-        let oldest = self.waiting.first_from(&asked).filter(|oldest| {
+        let oldest = self.waiting.first_key_from(&asked).filter(|oldest| {
             matches!(oldest, Waiting::Begin(node, asked, _) if *node == client && asked == request)
         });
         if let Some(oldest) = oldest.cloned() {
@@ -65,13 +69,13 @@ impl<S: Service> EveryCallAnswered<S> {
 }
 
 impl<S: Service> Property<Rpc<S>> for EveryCallAnswered<S> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Rpc<S>>) -> Result<(), Violation> {
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
         match self.observer.see(moment, fact) {
-            Some(Observation::Requested(client, request)) => {
+            Some(RpcObservation::Requested(client, request)) => {
                 let begin = Waiting::Begin(client, request.clone(), moment);
-                self.waiting.owe(begin, moment, client, request.clone());
+                self.waiting.add(begin, moment, client, request.clone());
             }
-            Some(Observation::Begun {
+            Some(RpcObservation::Begun {
                 client,
                 key,
                 request,
@@ -79,33 +83,33 @@ impl<S: Service> Property<Rpc<S>> for EveryCallAnswered<S> {
             }) => {
                 self.on_begun(moment, client, request);
                 let end = Waiting::End(key);
-                self.waiting.owe(end, moment, client, request.clone());
+                self.waiting.add(end, moment, client, request.clone());
             }
-            Some(Observation::Ended { key, .. }) => {
+            Some(RpcObservation::Ended { key, .. }) => {
                 self.ended += u64::from(self.waiting.discharge(&Waiting::End(key), moment));
             }
-            Some(Observation::Crashed(node) | Observation::Failed(node)) => {
-                self.waiting.forgive(node);
+            Some(RpcObservation::Crashed(node) | RpcObservation::Failed(node)) => {
+                self.waiting.cancel_for_node(node);
             }
-            Some(Observation::Omitted(node)) => self.waiting.exempt(node),
-            Some(Observation::Disrupted(until)) => self.waiting.suspend(moment, until),
-            Some(Observation::Executed { .. }) | None => (),
+            Some(RpcObservation::Omitted(node)) => self.waiting.exempt(node),
+            Some(RpcObservation::Disrupted(until)) => self.waiting.suspend(moment, until),
+            Some(RpcObservation::Executed { .. }) | None => (),
         }
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
-        let held = Finding::held(self.ended, "call");
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let held = CheckResult::held(self.ended, "call");
         self.waiting
-            .settle(end, "call", held, |waiting, call, fate| {
-                let (node, request) = (call.node.0, summary(&call.note));
+            .finish(end, "call", held, |waiting, call, fate| {
+                let (node, request) = (call.node.0, summary(&call.data));
                 match waiting {
                     Waiting::Begin(..) => {
-                        let fate = fate.told("began", "never began");
+                        let fate = fate.describe("began", "never began");
                         format!("node {node} was asked to call {request}, which {fate}")
                     }
                     Waiting::End(key) => {
-                        let fate = fate.told("ended", "never ended");
+                        let fate = fate.describe("ended", "never ended");
                         format!("node {node} began {key} {request}, which {fate}")
                     }
                 }
@@ -121,7 +125,7 @@ mod tests {
     use super::*;
     use crate::rpc::CounterReply::Is;
     use crate::rpc::CounterRequest::{Add, Read};
-    use crate::rpc::{Counter, Outcome};
+    use crate::rpc::{CallOutcome, Counter};
 
     fn harness() -> Harness<EveryCallAnswered<Counter>> {
         Harness::new(EveryCallAnswered::new())
@@ -142,14 +146,14 @@ mod tests {
         assert_eq!(panel.violated(), ["every_call_answered"]);
     }
 
-    fn what(finding: Finding) -> String {
+    fn what(finding: CheckResult) -> String {
         match finding {
-            Finding::Violated(violation) => violation.what,
+            CheckResult::Violated(violation) => violation.message,
             other => panic!("{other:?}"),
         }
     }
 
-    /// A call that follows from another does not stand for one that was asked for.
+    /// A call with a different request, or at a different client, does not discharge a pending request.
     #[test]
     fn each_request_begins_once() {
         let mut harness = harness();
@@ -158,7 +162,7 @@ mod tests {
         }
         for (client, request) in [(0, Add(2)), (1, Add(1)), (0, Add(1))] {
             let call = harness.follow(client, request, None);
-            harness.end_as(call, Outcome::Unknown);
+            harness.end_as(call, CallOutcome::Unknown);
         }
         assert_eq!(
             what(harness.finish()),
@@ -169,8 +173,8 @@ mod tests {
             what(harness.finish()),
             "node 0 began #0.3 Add(1), which never ended"
         );
-        harness.end_as(call, Outcome::Refused);
-        assert!(matches!(harness.finish(), Finding::Held(_)));
+        harness.end_as(call, CallOutcome::Refused);
+        assert!(matches!(harness.finish(), CheckResult::Held(_)));
     }
 
     #[test]
@@ -178,14 +182,14 @@ mod tests {
         let mut harness = harness();
         harness.begin(0, Read);
         harness.ask(1, Read).unwrap();
-        harness.fact(&Fact::Crashed(NodeId(0))).unwrap();
-        harness.fact(&Fact::Failed(NodeId(1))).unwrap();
-        assert_eq!(harness.finish(), Finding::NotExercised);
+        harness.fact(&Observation::Crashed(NodeId(0))).unwrap();
+        harness.fact(&Observation::Byzantine(NodeId(1))).unwrap();
+        assert_eq!(harness.finish(), CheckResult::NotExercised);
     }
 
     #[test]
     fn forgets_calls_that_are_over() {
         let mut harness = harness();
-        assert!(harness.a_million_calls(|checker| checker.waiting.open()) <= 4);
+        assert!(harness.a_million_calls(|checker| checker.waiting.pending()) <= 4);
     }
 }

@@ -1,35 +1,41 @@
-//! Exactly once: every call has one effect, neither none nor two.
-//!
-//! Checked is this. No call has an effect twice. Every call that began at a correct client has had its effect in the end,
-//! and so has every call that succeeded, whatever became of its client. And no server forgets effects: one that numbers its
-//! effects anew after a crash has lost its state, and what was done once is not done any more. Requests that only read
-//! are left out. Of a call that a server lets several others carry out, the first part is owed; nobody outside knows how many
-//! there are.
+//! The exactly-once property of remote calls.
 
 use alloc::format;
 
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Obligations, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, Moment, Obligations, Observation, Property, RunEnd, Violation,
+};
 use sim_core::kernel::summary::summary;
 
 use super::at_most_once_effect::EffectSet;
-use super::observer::{Observation, Observer, Occurrence};
-use crate::rpc::port::{Key, Outcome, Rpc};
+use super::observer::{Observer, Occurrence, RpcObservation};
+use crate::rpc::port::{CallOutcome, IdempotencyKey, Rpc};
 use crate::rpc::service::Service;
 
-/// The checker.
+/// A checker for exactly-once semantics: every call takes effect once and only once.
+///
+/// The property has four parts:
+///
+/// 1. No call takes effect twice.
+/// 2. Every call that starts at a correct client eventually takes effect.
+/// 3. Every call that succeeds eventually takes effect, even if its client crashes afterward.
+/// 4. No server loses an effect. A server that reuses an effect number, for example after a crash, has lost its state.
+///
+/// Read-only requests are not checked. If a server fans a call out to several other servers, only the first part must
+/// take effect, because the checker cannot observe the number of parts.
 #[derive(Clone, Debug, Hash)]
 pub struct ExactlyOnceEffect<S: Service> {
     observer: Observer,
     effects: EffectSet,
-    calls: Obligations<Key, Owed<S::Request>>,
+    calls: Obligations<IdempotencyKey, PendingEffect<S::Request>>,
     had: u64,
 }
 
-/// A call that has had no effect.
+/// A call that has not taken effect yet.
 #[derive(Clone, Debug, Hash)]
-struct Owed<Q> {
+struct PendingEffect<Q> {
     request: Q,
-    /// Its client was told that it succeeded.
+    /// Whether the client has received a successful response.
     succeeded: bool,
 }
 
@@ -40,7 +46,7 @@ impl<S: Service> Default for ExactlyOnceEffect<S> {
 }
 
 impl<S: Service> ExactlyOnceEffect<S> {
-    /// For any number of processes.
+    /// Creates a checker for any number of processes.
     #[must_use]
     pub const fn new() -> Self {
         ExactlyOnceEffect {
@@ -54,43 +60,43 @@ impl<S: Service> ExactlyOnceEffect<S> {
     fn on_observation(
         &mut self,
         moment: Moment,
-        observation: &Observation<'_, S>,
+        observation: &RpcObservation<'_, S>,
     ) -> Result<(), Violation> {
         match observation {
-            Observation::Begun {
+            RpcObservation::Begun {
                 client,
                 key,
                 request,
                 ..
-            } if !S::reads(request) => {
-                let owed = Owed {
+            } if !S::is_read_only(request) => {
+                let owed = PendingEffect {
                     request: (*request).clone(),
                     succeeded: false,
                 };
-                self.calls.owe(*key, moment, *client, owed);
+                self.calls.add(*key, moment, *client, owed);
             }
-            Observation::Ended {
+            RpcObservation::Ended {
                 key,
-                outcome: Outcome::Success(_),
+                outcome: CallOutcome::Success(_),
                 ..
             } => {
-                if let Some(owed) = self.calls.note(key) {
+                if let Some(owed) = self.calls.data_mut(key) {
                     owed.succeeded = true;
                 }
             }
-            Observation::Executed {
+            RpcObservation::Executed {
                 server,
                 executed,
                 honest,
                 occurrence,
             } => {
                 if let Some(effect) = executed.effect {
-                    // What is refused has no effect to wait for.
+                    // A request that the service rejects discharges the obligation, but does not count as an effect.
                     let took_effect = S::took_effect(&executed.request, &executed.reply);
                     let key = &executed.key;
                     // A client that omits messages is not correct, so its calls have no deadline.
                     let is_exempt = self.observer.failures.has_omitted(key.client)
-                        && self.calls.note(key).is_some_and(|owed| !owed.succeeded);
+                        && self.calls.data_mut(key).is_some_and(|owed| !owed.succeeded);
                     let is_done = match is_exempt {
                         true => self.calls.take(key).is_some(),
                         false => self.calls.discharge(key, moment),
@@ -99,30 +105,30 @@ impl<S: Service> ExactlyOnceEffect<S> {
                     if *honest && *occurrence == Occurrence::Rewound {
                         let (key, request) = (executed.key, summary(&executed.request));
                         let what = format!(
-                            "node {} applied {key} {request} as effect {effect}, which it had given to \
-                             another: its effects from there on are lost",
+                            "node {} applied {key} {request} as effect {effect}, a number that it had already \
+                                used, so its effects from that number on were lost",
                             server.0
                         );
                         return Err(Violation::new(moment, &[*server], what));
                     }
                 }
             }
-            Observation::Crashed(node) => self
+            RpcObservation::Crashed(node) => self
                 .calls
-                .retain(|_, call| call.node != *node || call.note.succeeded),
-            Observation::Failed(node) => self.calls.forgive(*node),
-            Observation::Disrupted(until) => self.calls.suspend(moment, *until),
-            Observation::Omitted(_)
-            | Observation::Requested(..)
-            | Observation::Begun { .. }
-            | Observation::Ended { .. } => {}
+                .retain(|_, call| call.node != *node || call.data.succeeded),
+            RpcObservation::Failed(node) => self.calls.cancel_for_node(*node),
+            RpcObservation::Disrupted(until) => self.calls.suspend(moment, *until),
+            RpcObservation::Omitted(_)
+            | RpcObservation::Requested(..)
+            | RpcObservation::Begun { .. }
+            | RpcObservation::Ended { .. } => {}
         }
         Ok(())
     }
 }
 
 impl<S: Service> Property<Rpc<S>> for ExactlyOnceEffect<S> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Rpc<S>>) -> Result<(), Violation> {
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
         let Some(observation) = self.observer.see(moment, fact) else {
             return Ok(());
         };
@@ -130,18 +136,18 @@ impl<S: Service> Property<Rpc<S>> for ExactlyOnceEffect<S> {
         self.on_observation(moment, &observation)
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
-        let held = Finding::held(self.had, "effect");
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let held = CheckResult::held(self.had, "effect");
         let failures = &self.observer.failures;
         self.calls
-            .retain(|_, call| call.note.succeeded || !failures.has_omitted(call.node));
-        self.calls.settle(end, "call", held, |key, call, fate| {
-            let Owed { request, succeeded } = &call.note;
+            .retain(|_, call| call.data.succeeded || !failures.has_omitted(call.node));
+        self.calls.finish(end, "call", held, |key, call, fate| {
+            let PendingEffect { request, succeeded } = &call.data;
             let did = match succeeded {
-                true => "was told of the success of",
+                true => "received a successful response to",
                 false => "began",
             };
-            let fate = fate.told("had its effect", "had no effect");
+            let fate = fate.describe("took effect", "did not take effect");
             let (node, request) = (call.node.0, summary(request));
             format!("node {node} {did} {key} {request}, which {fate}")
         })
@@ -162,16 +168,17 @@ mod tests {
         Harness::new(ExactlyOnceEffect::new())
     }
 
-    /// The first call ends without an answer, so no client can tell; but its effect is gone.
+    /// The effect of the first call is lost. No client can detect the loss, because the outcome of that call is
+    /// unknown.
     #[test]
     fn a_server_that_forgets_its_effects_is_caught() {
         let mut panel = panel::<Counter>();
         let first = panel.begin(0, Add(1));
         panel.execute(2, first, Add(1), Is(1), Some(1));
-        panel.end_as(first, Outcome::Unknown);
-        panel.fact(&Fact::Crashed(NodeId(2))).unwrap();
+        panel.end_as(first, CallOutcome::Unknown);
+        panel.fact(&Observation::Crashed(NodeId(2))).unwrap();
         panel.wait(5);
-        panel.fact(&Fact::Recovered(NodeId(2))).unwrap();
+        panel.fact(&Observation::Recovered(NodeId(2))).unwrap();
         panel.wait(5);
         let second = panel.begin(0, Add(1));
         panel.execute(2, second, Add(1), Is(1), Some(1));
@@ -187,14 +194,13 @@ mod tests {
         assert_eq!(
             harness.executed(2, calls[1], Add(2), Is(2), Some(1)),
             Err(
-                "node 2 applied #0.2 Add(2) as effect 1, which it had given to another: \
-                 its effects from there on are lost"
+                "node 2 applied #0.2 Add(2) as effect 1, a number that it had already used, so its effects from that number on were lost"
                     .into()
             )
         );
     }
 
-    /// A server that carries a write out as if it were a read.
+    /// The server executes a write without changing its state, as if it were a read.
     #[test]
     fn a_success_without_an_effect_is_caught() {
         let mut panel = panel::<Counter>();
@@ -204,23 +210,24 @@ mod tests {
         assert_eq!(panel.violated(), ["exactly_once_effect"]);
     }
 
-    /// A crash releases nobody from what was said to have succeeded.
+    /// A successful call must take effect even if its client crashes.
     #[test]
     fn what_succeeded_is_owed_even_if_its_client_crashes() {
         let mut harness = harness();
         let calls = [1, 2].map(|by| harness.begin(0, Add(by)));
         harness.succeed(calls[1], Is(2));
-        harness.fact(&Fact::Crashed(NodeId(0))).unwrap();
-        let Finding::Violated(violation) = harness.finish() else {
-            panic!("there is no effect");
+        harness.fact(&Observation::Crashed(NodeId(0))).unwrap();
+        let CheckResult::Violated(violation) = harness.finish() else {
+            panic!("the successful call has no effect, which should be a violation");
         };
         assert_eq!(
-            violation.what,
-            "node 0 was told of the success of #0.2 Add(2), which had no effect"
+            violation.message,
+            "node 0 received a successful response to #0.2 Add(2), which did not take effect"
         );
     }
 
-    /// It had no time to say what its disk knows; what it had said it may say again.
+    /// The server crashes after it persists an effect but before it reports the effect. It then reports the effect
+    /// after each of two recoveries.
     #[test]
     fn an_effect_that_is_told_after_a_recovery_counts_once() {
         let mut harness = harness();
@@ -228,19 +235,19 @@ mod tests {
         harness.execute(2, calls[0], Add(1), Is(1), Some(1));
         for _ in 0..2 {
             harness.wait(1);
-            harness.fact(&Fact::Crashed(NodeId(2))).unwrap();
-            harness.fact(&Fact::Recovered(NodeId(2))).unwrap();
+            harness.fact(&Observation::Crashed(NodeId(2))).unwrap();
+            harness.fact(&Observation::Recovered(NodeId(2))).unwrap();
             harness.execute(2, calls[1], Add(2), Is(3), Some(2));
         }
         harness.begin(0, Read);
-        assert_eq!(harness.finish(), Finding::Held("2 effects".into()));
+        assert_eq!(harness.finish(), CheckResult::Held("2 effects".into()));
     }
 
     #[test]
     fn forgets_calls_that_are_over() {
         let mut harness = harness();
         let held =
-            |checker: &ExactlyOnceEffect<_>| checker.effects.entries() + checker.calls.open();
+            |checker: &ExactlyOnceEffect<_>| checker.effects.entries() + checker.calls.pending();
         let most = harness.a_million_calls(held);
         assert!(most <= 12, "{most}");
     }
@@ -249,9 +256,9 @@ mod tests {
     fn a_late_effect_is_no_violation_if_the_client_omitted_a_message() {
         let mut harness = Harness::new(ExactlyOnceEffect::new());
         let call = harness.begin(0, Add(1));
-        assert_eq!(harness.fact(&Fact::Omitted(call.client)), Ok(()));
+        assert_eq!(harness.fact(&Observation::Omitted(call.client)), Ok(()));
         harness.wait(5_000);
         harness.execute(2, call, Add(1), Is(1), Some(1));
-        assert!(matches!(harness.finish(), Finding::Held(_)));
+        assert!(matches!(harness.finish(), CheckResult::Held(_)));
     }
 }

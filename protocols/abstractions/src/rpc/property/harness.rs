@@ -1,4 +1,4 @@
-//! A test harness for checkers: tests show schedules to one checker or to all of them.
+//! A test harness that feeds handwritten histories to one RPC checker or to all of them.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -8,18 +8,20 @@ use core::marker::PhantomData;
 
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{Disruptions, End, Fact, Finding, Moment, Property, Violation};
-use sim_core::kernel::time::{SimTime, Span};
+use sim_core::kernel::property::{
+    CheckResult, Disruptions, Moment, Observation, Property, RunEnd, Violation,
+};
+use sim_core::kernel::time::{SimDuration, SimTime};
 
 use super::{ASKABLE, checker};
-use crate::rpc::port::{Call, EffectNumber, Executed, Key, Outcome, Progress, Rpc};
+use crate::rpc::port::{Call, CallEvent, CallOutcome, EffectNumber, Executed, IdempotencyKey, Rpc};
 use crate::rpc::service::{Counter, CounterReply, CounterRequest, Service};
 
-/// A checker under test, of calls to a counter unless told otherwise.
+/// A harness around the checker `T` for the service `S`, which defaults to a counter.
 pub(super) struct Harness<T, S: Service = Counter> {
     pub(super) checker: T,
     now: Moment,
-    /// How many calls each client has made.
+    /// The number of calls that each client has started.
     made: BTreeMap<NodeId, u32>,
     disruptions: Disruptions,
     service: PhantomData<fn() -> S>,
@@ -27,7 +29,7 @@ pub(super) struct Harness<T, S: Service = Counter> {
 
 type Checker<S> = Box<dyn Property<Rpc<S>>>;
 
-/// All checkers at once.
+/// A composite checker that runs all RPC checkers and records which properties are violated.
 #[derive(Clone, Hash)]
 pub(super) struct All<S: Service> {
     checkers: Vec<(&'static str, Checker<S>)>,
@@ -35,10 +37,10 @@ pub(super) struct All<S: Service> {
 }
 
 impl<S: Service> Property<Rpc<S>> for All<S> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Rpc<S>>) -> Result<(), Violation> {
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
         let violated = &mut self.violated;
         self.checkers.retain_mut(|(name, checker)| {
-            let holds = checker.see(moment, fact).is_ok();
+            let holds = checker.observe(moment, fact).is_ok();
             if !holds {
                 violated.push(*name);
             }
@@ -47,22 +49,22 @@ impl<S: Service> Property<Rpc<S>> for All<S> {
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
         for (name, checker) in &mut self.checkers {
-            if matches!(checker.finish(end), Finding::Violated(_)) {
+            if matches!(checker.finish(end), CheckResult::Violated(_)) {
                 self.violated.push(*name);
             }
         }
-        Finding::NotExercised
+        CheckResult::NotExercised
     }
 }
 
-/// All checkers under test at once.
+/// Creates a harness that runs all RPC checkers.
 pub(super) fn panel<S: Service>() -> Harness<All<S>, S> {
     let named = |name| {
         (
             name,
-            checker(name, 4).expect("what can be asked is checked"),
+            checker(name, 4).expect("every assertable property should have a checker"),
         )
     };
     Harness::of(All {
@@ -72,7 +74,7 @@ pub(super) fn panel<S: Service>() -> Harness<All<S>, S> {
 }
 
 impl<S: Service> Harness<All<S>, S> {
-    /// The names of the properties that do not hold, in order, once nothing can happen any more.
+    /// Ends the run with an idle system and returns the sorted names of the violated properties.
     pub(super) fn violated(mut self) -> Vec<&'static str> {
         self.finish();
         self.checker.violated.sort();
@@ -85,7 +87,8 @@ impl<T: Property<Rpc<Counter>>> Harness<T> {
         Harness::of(checker)
     }
 
-    /// A million calls of three clients to a server, three at a time, a third of them reads. The most that was `held`.
+    /// Runs about a million calls from three concurrent clients against one server. One third of the calls are reads.
+    /// Returns the peak of `memory_use`.
     pub(super) fn a_million_calls(&mut self, held: impl Fn(&T) -> usize) -> usize {
         use CounterReply::Is;
         use CounterRequest::{Add, Read};
@@ -122,85 +125,86 @@ impl<T: Property<Rpc<S>>, S: Service> Harness<T, S> {
         }
     }
 
-    /// Lets so many milliseconds pass.
+    /// Advances the time by `ms` milliseconds.
     pub(super) fn wait(&mut self, ms: u64) {
-        self.now.at = self.now.at.after(Span::from_millis(ms));
+        self.now.at = self.now.at.after(SimDuration::from_millis(ms));
     }
 
-    /// Shows it a fact; what it objects to.
-    pub(super) fn fact(&mut self, fact: &Fact<'_, Rpc<S>>) -> Result<(), String> {
+    /// Passes an observation to the checker. Returns the message of the violation, if there is one.
+    pub(super) fn fact(&mut self, fact: &Observation<'_, Rpc<S>>) -> Result<(), String> {
         self.now.event += 1;
-        if let Fact::Disrupted(until) = fact {
+        if let Observation::Disrupted(until) = fact {
             self.disruptions.add(self.now.at, *until);
         }
-        let seen = self.checker.see(self.now, fact);
-        seen.map_err(|violation| violation.what)
+        let seen = self.checker.observe(self.now, fact);
+        seen.map_err(|violation| violation.message)
     }
 
-    /// What it finds once nothing can happen any more. An obligation may stay open for a second.
-    pub(super) fn finish(&mut self) -> Finding {
+    /// Returns the checker's result for a run that ends with an idle system. The liveness deadline is one second.
+    pub(super) fn finish(&mut self) -> CheckResult {
         let end = self.end(true);
         self.checker.finish(&end)
     }
 
-    /// What it finds of a run that is broken off now.
-    pub(super) fn break_off(&mut self) -> Finding {
+    /// Returns the checker's result for a run that stops now, before the system is idle.
+    pub(super) fn break_off(&mut self) -> CheckResult {
         let end = self.end(false);
         self.checker.finish(&end)
     }
 
-    fn end(&self, quiet: bool) -> End {
-        End {
+    fn end(&self, quiet: bool) -> RunEnd {
+        RunEnd {
             at: self.now.at,
             complete: true,
-            quiet_since: if quiet { Some(self.now.at) } else { None },
-            within: Span::from_secs(1),
+            idle_since: if quiet { Some(self.now.at) } else { None },
+            within: SimDuration::from_secs(1),
             disruptions: self.disruptions.clone(),
         }
     }
 
     pub(super) fn ask(&mut self, client: u32, request: S::Request) -> Result<(), String> {
         let request = Either::Left(Call(request));
-        self.fact(&Fact::Requested(NodeId(client), &request))
+        self.fact(&Observation::Requested(NodeId(client), &request))
     }
 
-    /// The next call of a client begins, without objection.
-    pub(super) fn begin(&mut self, client: u32, request: S::Request) -> Key {
-        self.ask(client, request.clone()).expect("it may be asked");
+    /// Requests and starts the client's next call. Panics on a violation.
+    pub(super) fn begin(&mut self, client: u32, request: S::Request) -> IdempotencyKey {
+        self.ask(client, request.clone())
+            .expect("requesting a call should not be a violation");
         self.follow(client, request, None)
     }
 
-    /// The same without having been asked for, to be over within so many milliseconds.
+    /// Starts a call without a preceding request, with an optional deadline in milliseconds. Panics on a violation.
     pub(super) fn follow(
         &mut self,
         client: u32,
         request: S::Request,
         deadline: Option<u64>,
-    ) -> Key {
+    ) -> IdempotencyKey {
         let client = NodeId(client);
         let number = self.made.entry(client).or_insert(0);
         *number += 1;
-        let key = Key {
+        let key = IdempotencyKey {
             client,
             incarnation: 0,
-            number: *number,
+            seq: *number,
             part: 0,
         };
-        let begun = Either::Left(Progress::Begun {
+        let begun = Either::Left(CallEvent::Begun {
             key,
             request,
-            deadline: deadline.map(Span::from_millis),
+            deadline: deadline.map(SimDuration::from_millis),
         });
-        let seen = self.fact(&Fact::Indicated(client, &begun));
-        seen.expect("a call may begin");
+        let seen = self.fact(&Observation::Indicated(client, &begun));
+        seen.expect("starting a call should not be a violation");
         key
     }
 
-    /// A server carries a call out.
+    /// Reports that a server executed a call. Returns the message of the violation, if there is one.
     pub(super) fn executed(
         &mut self,
         server: u32,
-        key: Key,
+        key: IdempotencyKey,
         request: S::Request,
         reply: S::Reply,
         effect: Option<u64>,
@@ -211,14 +215,14 @@ impl<T: Property<Rpc<S>>, S: Service> Harness<T, S> {
             reply,
             effect: effect.map(EffectNumber::Own),
         });
-        self.fact(&Fact::Indicated(NodeId(server), &executed))
+        self.fact(&Observation::Indicated(NodeId(server), &executed))
     }
 
-    /// The same without objection.
+    /// Reports that a server executed a call. Panics on a violation.
     pub(super) fn execute(
         &mut self,
         server: u32,
-        key: Key,
+        key: IdempotencyKey,
         request: S::Request,
         reply: S::Reply,
         effect: Option<u64>,
@@ -227,23 +231,27 @@ impl<T: Property<Rpc<S>>, S: Service> Harness<T, S> {
         assert_eq!(seen, Ok(()));
     }
 
-    /// A call ends at its client.
-    pub(super) fn ended(&mut self, key: Key, outcome: Outcome<S::Reply>) -> Result<(), String> {
-        let ended = Either::Left(Progress::Ended {
+    /// Reports that a call ended at its client. Returns the message of the violation, if there is one.
+    pub(super) fn ended(
+        &mut self,
+        key: IdempotencyKey,
+        outcome: CallOutcome<S::Reply>,
+    ) -> Result<(), String> {
+        let ended = Either::Left(CallEvent::Ended {
             key,
             outcome,
             attempts: 1,
         });
-        self.fact(&Fact::Indicated(key.client, &ended))
+        self.fact(&Observation::Indicated(key.client, &ended))
     }
 
-    /// The same without objection.
-    pub(super) fn end_as(&mut self, key: Key, outcome: Outcome<S::Reply>) {
+    /// Reports that a call ended at its client. Panics on a violation.
+    pub(super) fn end_as(&mut self, key: IdempotencyKey, outcome: CallOutcome<S::Reply>) {
         assert_eq!(self.ended(key, outcome), Ok(()));
     }
 
-    /// A call ends well, without objection.
-    pub(super) fn succeed(&mut self, key: Key, reply: S::Reply) {
-        self.end_as(key, Outcome::Success(reply));
+    /// Reports that a call succeeded with `reply`. Panics on a violation.
+    pub(super) fn succeed(&mut self, key: IdempotencyKey, reply: S::Reply) {
+        self.end_as(key, CallOutcome::Success(reply));
     }
 }

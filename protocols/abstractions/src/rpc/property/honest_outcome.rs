@@ -1,10 +1,4 @@
-//! Honest outcomes: what a client is told of a call is true.
-//!
-//! A call that *succeeded* with a reply was carried out by some server, which answered that. A call that was *refused* or
-//! *failed* was carried out by no server, before or after, that has not failed. The other outcomes say nothing.
-//!
-//! A server that has failed is believed when it says what it answered: it is the client that must not be told anything
-//! else, and a reply that was changed or made up on its way is something else.
+//! The property that the outcome of a remote call matches its execution.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -12,32 +6,41 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use sim_core::kernel::summary::summary;
 
 use super::call_set::CallSet;
-use super::observer::{Observation, Observer};
-use crate::rpc::port::{Executed, Key, Outcome, Rpc};
+use super::observer::{Observer, RpcObservation};
+use crate::rpc::port::{CallOutcome, Executed, IdempotencyKey, Rpc};
 use crate::rpc::service::Service;
 
-/// The checker.
+/// A checker for honest outcomes: the outcome that a client reports for a call is consistent with the executions on the
+/// servers.
+///
+/// * If the outcome is `Success`, some server has executed the call and returned that reply.
+/// * If the outcome is `Refused` or `Failed`, no server executes the call, either before or after it ends.
+/// * The outcomes `Unknown` and `Expired` imply nothing.
+///
+/// An execution on a Byzantine or excluded server can justify a success, but never contradicts `Refused` or `Failed`.
+/// The client must still report the reply that such a server returned, so a reply that was altered or forged in transit
+/// is a violation.
 #[derive(Clone, Debug, Hash)]
 pub struct HonestOutcome<S: Service> {
     observer: Observer,
-    /// Calls under way.
-    open: BTreeMap<Key, Open<S>>,
-    /// Calls that ended as not carried out.
+    /// The calls that have started and not ended.
+    open: BTreeMap<IdempotencyKey, Open<S>>,
+    /// The calls that their clients reported as not executed.
     denied: CallSet,
     judged: u64,
 }
 
-/// A call under way.
+/// The executions of a pending call.
 #[derive(Clone, Debug, Hash)]
 struct Open<S: Service> {
     request: S::Request,
-    /// What servers answered.
+    /// The distinct replies, each with the first server that returned it.
     replies: Vec<(NodeId, S::Reply)>,
-    /// An honest server that carried it out.
+    /// The first trusted server that executed the call, if any.
     by: Option<NodeId>,
 }
 
@@ -48,7 +51,7 @@ impl<S: Service> Default for HonestOutcome<S> {
 }
 
 impl<S: Service> HonestOutcome<S> {
-    /// For any number of processes.
+    /// Creates a checker for any number of processes.
     #[must_use]
     pub const fn new() -> Self {
         HonestOutcome {
@@ -84,7 +87,7 @@ impl<S: Service> HonestOutcome<S> {
         }
         let (node, request, client) = (server.0, summary(&executed.request), key.client.0);
         let what = format!(
-            "node {node} carried out {key} {request}, of which node {client} had been told that nobody would"
+            "node {node} executed {key} {request}, which node {client} had reported as not executed"
         );
         Err(Violation::new(moment, &[key.client, server], what))
     }
@@ -93,13 +96,16 @@ impl<S: Service> HonestOutcome<S> {
         &mut self,
         moment: Moment,
         client: NodeId,
-        key: Key,
-        outcome: &Outcome<S::Reply>,
+        key: IdempotencyKey,
+        outcome: &CallOutcome<S::Reply>,
     ) -> Result<(), Violation> {
         let Some(open) = self.open.remove(&key) else {
             return Ok(());
         };
-        self.judged += u64::from(!matches!(outcome, Outcome::Unknown | Outcome::Expired));
+        self.judged += u64::from(!matches!(
+            outcome,
+            CallOutcome::Unknown | CallOutcome::Expired
+        ));
         if outcome.is_definite_failure() {
             self.denied.insert(key);
         }
@@ -108,69 +114,68 @@ impl<S: Service> HonestOutcome<S> {
         };
         let nodes: Vec<_> = [client].into_iter().chain(liar).collect();
         let (node, outcome, request) = (client.0, summary(outcome), summary(&open.request));
-        let what = format!("node {node} was told {outcome} of {key} {request}, but {but}");
+        let what = format!("node {node} reported {outcome} for {key} {request}, but {but}");
         Err(Violation::new(moment, &nodes, what))
     }
 }
 
 impl<S: Service> Open<S> {
-    /// What speaks against this outcome, and who did otherwise.
-    fn refutes(&self, outcome: &Outcome<S::Reply>) -> Option<(String, Option<NodeId>)> {
+    /// If the executions contradict `outcome`, returns the reason and the server involved, if any.
+    fn refutes(&self, outcome: &CallOutcome<S::Reply>) -> Option<(String, Option<NodeId>)> {
         match outcome {
-            Outcome::Success(reply) => match &self.replies[..] {
-                [] => Some(("no server has carried it out".into(), None)),
+            CallOutcome::Success(reply) => match &self.replies[..] {
+                [] => Some(("no server executed it".into(), None)),
                 replies if replies.iter().any(|(_, known)| known == reply) => None,
                 [(server, answered), ..] => {
-                    let what = format!("node {} answered {}", server.0, summary(answered));
+                    let what = format!("node {} responded {}", server.0, summary(answered));
                     Some((what, Some(*server)))
                 }
             },
-            Outcome::Refused | Outcome::Failed(_) => self.by.map(|server| {
-                (
-                    format!("node {} has carried it out", server.0),
-                    Some(server),
-                )
-            }),
-            Outcome::Expired | Outcome::Unknown => None,
+            CallOutcome::Refused | CallOutcome::Failed(_) => self
+                .by
+                .map(|server| (format!("node {} executed it", server.0), Some(server))),
+            CallOutcome::Expired | CallOutcome::Unknown => None,
         }
     }
 }
 
 impl<S: Service> Property<Rpc<S>> for HonestOutcome<S> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Rpc<S>>) -> Result<(), Violation> {
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
         match self.observer.see(moment, fact) {
-            Some(Observation::Begun { key, request, .. }) => {
+            Some(RpcObservation::Begun { key, request, .. }) => {
                 self.open.entry(key).or_insert_with(|| Open {
                     request: request.clone(),
                     replies: Vec::new(),
                     by: None,
                 });
             }
-            Some(Observation::Executed {
+            Some(RpcObservation::Executed {
                 server,
                 executed,
                 honest,
                 ..
             }) => self.on_executed(moment, server, executed, honest)?,
-            Some(Observation::Ended {
+            Some(RpcObservation::Ended {
                 client,
                 key,
                 outcome,
                 ..
             }) => self.on_ended(moment, client, key, outcome)?,
-            Some(Observation::Crashed(node) | Observation::Failed(node)) => {
+            Some(RpcObservation::Crashed(node) | RpcObservation::Failed(node)) => {
                 self.open.retain(|key, _| key.client != node);
             }
             Some(
-                Observation::Requested(..) | Observation::Omitted(_) | Observation::Disrupted(_),
+                RpcObservation::Requested(..)
+                | RpcObservation::Omitted(_)
+                | RpcObservation::Disrupted(_),
             )
             | None => (),
         }
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.judged, "outcome")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.judged, "outcome")
     }
 }
 
@@ -180,13 +185,14 @@ mod tests {
     use super::*;
     use crate::rpc::CounterReply::Is;
     use crate::rpc::CounterRequest::{Add, Read};
-    use crate::rpc::{Cause, Counter};
+    use crate::rpc::{Counter, FailureCause};
 
     fn harness() -> Harness<HonestOutcome<Counter>> {
         Harness::new(HonestOutcome::new())
     }
 
-    /// The read is concurrent with the addition, so it may have shown the one or the other; but it did not.
+    /// The read is concurrent with the addition, so both 0 and 1 are linearizable. However, the server returned 0 and
+    /// the client reports 1.
     #[test]
     fn a_reply_that_was_changed_on_its_way_is_caught() {
         let mut panel = panel::<Counter>();
@@ -204,11 +210,11 @@ mod tests {
             let mut panel = panel::<Counter>();
             let call = panel.begin(0, Add(1));
             if late {
-                panel.end_as(call, Outcome::Refused);
+                panel.end_as(call, CallOutcome::Refused);
                 panel.execute(2, call, Add(1), Is(1), Some(1));
             } else {
                 panel.execute(2, call, Add(1), Is(1), Some(1));
-                panel.end_as(call, Outcome::Failed(Cause::TooLate));
+                panel.end_as(call, CallOutcome::Failed(FailureCause::TooLate));
             }
             assert_eq!(panel.violated(), ["honest_outcome"]);
         }
@@ -225,35 +231,40 @@ mod tests {
         }
         let told = |text: &str| Err(text.into());
         assert_eq!(
-            harness.ended(calls[0], Outcome::Success(Is(7))),
-            told("node 0 was told Success 7 of #0.1 Add(1), but node 2 answered 1")
+            harness.ended(calls[0], CallOutcome::Success(Is(7))),
+            told("node 0 reported Success 7 for #0.1 Add(1), but node 2 responded 1")
         );
         assert_eq!(
-            harness.ended(calls[1], Outcome::Refused),
-            told("node 0 was told Refused of #0.2 Add(2), but node 2 has carried it out")
+            harness.ended(calls[1], CallOutcome::Refused),
+            told("node 0 reported Refused for #0.2 Add(2), but node 2 executed it")
         );
-        assert_eq!(harness.ended(calls[2], Outcome::Unknown), Ok(()));
+        assert_eq!(harness.ended(calls[2], CallOutcome::Unknown), Ok(()));
         assert_eq!(
-            harness.ended(calls[3], Outcome::Success(Is(9))),
-            told("node 0 was told Success 9 of #0.4 Add(4), but no server has carried it out")
+            harness.ended(calls[3], CallOutcome::Success(Is(9))),
+            told("node 0 reported Success 9 for #0.4 Add(4), but no server executed it")
         );
     }
 
-    /// A Byzantine server is believed as to what it did, and its client is told something else all the same.
+    /// An execution on a Byzantine server justifies a success and does not contradict a rejection. A different reply is
+    /// still a violation.
     #[test]
     fn servers_that_failed_are_believed_in_favour_and_not_against() {
         let mut harness = harness();
-        harness.fact(&Fact::Failed(NodeId(2))).unwrap();
+        harness.fact(&Observation::Byzantine(NodeId(2))).unwrap();
         let calls = [1, 2, 3].map(|by| harness.begin(0, Add(by)));
         for (call, effect) in calls.into_iter().zip(1..) {
             harness.execute(2, call, Add(1), Is(1), Some(effect));
         }
         harness.succeed(calls[0], Is(1));
-        harness.end_as(calls[1], Outcome::Refused);
-        assert!(harness.ended(calls[2], Outcome::Success(Is(2))).is_err());
+        harness.end_as(calls[1], CallOutcome::Refused);
+        assert!(
+            harness
+                .ended(calls[2], CallOutcome::Success(Is(2)))
+                .is_err()
+        );
     }
 
-    /// Without a table every attempt is carried out, and any of the answers may arrive.
+    /// Without deduplication, the server executes every attempt, and the client may receive any of the replies.
     #[test]
     fn any_answer_will_do() {
         let mut harness = harness();
@@ -261,7 +272,7 @@ mod tests {
         harness.execute(2, call, Add(1), Is(1), Some(1));
         harness.execute(2, call, Add(1), Is(2), Some(2));
         harness.succeed(call, Is(1));
-        assert_eq!(harness.finish(), Finding::Held("1 outcome".into()));
+        assert_eq!(harness.finish(), CheckResult::Held("1 outcome".into()));
     }
 
     #[test]

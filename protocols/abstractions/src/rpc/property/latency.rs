@@ -1,48 +1,49 @@
-//! How long calls take: a figure of one run, which promises nothing.
+//! The latency metric of remote calls.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
 use core::marker::PhantomData;
 
-use sim_core::kernel::distribution::Distribution;
+use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::property::{
-    End, Fact, Finding, Measure, Metric, Moment, Property, Quantity, Violation,
+    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
+    Violation,
 };
 use sim_core::kernel::time::SimTime;
 
-use super::observer::{Observation, Observer};
-use crate::rpc::port::{Key, Outcome, Rpc};
+use super::observer::{Observer, RpcObservation};
+use crate::rpc::port::{CallOutcome, IdempotencyKey, Rpc};
 use crate::rpc::service::Service;
 
-/// Measures the time from the beginning of each call to its success: the `call_latency`, with all retries in it.
+/// A collector for `call_latency`: the time from the start of a call until it succeeds, including all retries.
 ///
-/// A call that ends otherwise has none: how many do is another question, and a client that gives up early must not
-/// look quick for it. A crash ends the calls of a client, and what a failed client says means nothing.
+/// Unsuccessful calls are not measured, because a client that gives up early would otherwise appear fast. Other metrics
+/// count those calls. A crash discards the pending calls of the client, and Byzantine or excluded clients are ignored.
 ///
-/// Only calls under way are remembered.
+/// The collector keeps per-call state only for pending calls.
 #[derive(Clone, Debug, Hash)]
 pub struct Latency<S> {
     observer: Observer,
-    /// When calls began that have not ended.
-    begun: BTreeMap<Key, SimTime>,
-    times: Distribution,
+    /// The start time of each pending call.
+    begun: BTreeMap<IdempotencyKey, SimTime>,
+    times: Histogram,
     service: PhantomData<fn() -> S>,
 }
 
 impl<S> Latency<S> {
-    /// What it measures.
-    pub const METRICS: &'static [Metric] = &[Metric::times(
+    /// The metrics that this collector reports.
+    pub const METRICS: &'static [Metric] = &[Metric::durations(
         "call_latency",
-        "time from the beginning of a call to its success, retries included",
+        "time from the start of a call until it succeeds, including retries",
     )];
 
-    /// Nothing so far.
+    /// Creates a collector with no samples.
     #[must_use]
     pub const fn new() -> Self {
         Latency {
             observer: Observer::new(),
             begun: BTreeMap::new(),
-            times: Distribution::new(),
+            times: Histogram::new(),
             service: PhantomData,
         }
     }
@@ -55,17 +56,17 @@ impl<S> Default for Latency<S> {
 }
 
 impl<S: Service> Property<Rpc<S>> for Latency<S> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Rpc<S>>) -> Result<(), Violation> {
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
         match self.observer.see(moment, fact) {
-            Some(Observation::Begun { key, .. }) => {
+            Some(RpcObservation::Begun { key, .. }) => {
                 self.begun.entry(key).or_insert(moment.at);
             }
-            Some(Observation::Ended { key, outcome, .. }) => {
-                if let (Some(begun), Outcome::Success(_)) = (self.begun.remove(&key), outcome) {
+            Some(RpcObservation::Ended { key, outcome, .. }) => {
+                if let (Some(begun), CallOutcome::Success(_)) = (self.begun.remove(&key), outcome) {
                     self.times.add(begun, moment);
                 }
             }
-            Some(Observation::Crashed(node) | Observation::Failed(node)) => {
+            Some(RpcObservation::Crashed(node) | RpcObservation::Failed(node)) => {
                 self.begun.retain(|key, _| key.client != node);
             }
             _ => (),
@@ -73,10 +74,10 @@ impl<S: Service> Property<Rpc<S>> for Latency<S> {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::Measured(vec![Measure {
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::Measured(vec![Measurement {
             name: "call_latency",
-            quantity: Quantity::Times(self.times.clone()),
+            value: MeasuredValue::Durations(self.times.clone()),
         }])
     }
 }
@@ -85,30 +86,30 @@ impl<S: Service> Property<Rpc<S>> for Latency<S> {
 mod tests {
     use sim_core::kernel::either::Either;
     use sim_core::kernel::id::NodeId;
-    use sim_core::kernel::time::Span;
+    use sim_core::kernel::time::SimDuration;
 
     use super::*;
-    use crate::rpc::{Counter, CounterReply, CounterRequest, Progress};
+    use crate::rpc::{CallEvent, Counter, CounterReply, CounterRequest};
 
-    /// An observer, and what it is shown.
+    /// A test harness that feeds observations to the collector.
     struct Harness(Latency<Counter>);
 
     const N0: NodeId = NodeId(0);
     const N1: NodeId = NodeId(1);
 
     impl Harness {
-        fn fact(&mut self, ms: u64, fact: &Fact<'_, Rpc<Counter>>) {
-            let at = SimTime::ZERO.after(Span::from_millis(ms));
-            assert_eq!(self.0.see(Moment { at, event: 1 }, fact), Ok(()));
+        fn fact(&mut self, ms: u64, fact: &Observation<'_, Rpc<Counter>>) {
+            let at = SimTime::ZERO.after(SimDuration::from_millis(ms));
+            assert_eq!(self.0.observe(Moment { at, event: 1 }, fact), Ok(()));
         }
 
-        fn says(&mut self, ms: u64, node: NodeId, said: Progress<CounterRequest, CounterReply>) {
-            self.fact(ms, &Fact::Indicated(node, &Either::Left(said)));
+        fn says(&mut self, ms: u64, node: NodeId, said: CallEvent<CounterRequest, CounterReply>) {
+            self.fact(ms, &Observation::Indicated(node, &Either::Left(said)));
         }
 
         fn begins(&mut self, ms: u64, node: NodeId, number: u32) {
             let (key, request) = (key(node, number), CounterRequest::Read);
-            let begun = Progress::Begun {
+            let begun = CallEvent::Begun {
                 key,
                 request,
                 deadline: None,
@@ -116,8 +117,8 @@ mod tests {
             self.says(ms, node, begun);
         }
 
-        fn ends(&mut self, ms: u64, node: NodeId, number: u32, outcome: Outcome<CounterReply>) {
-            let ended = Progress::Ended {
+        fn ends(&mut self, ms: u64, node: NodeId, number: u32, outcome: CallOutcome<CounterReply>) {
+            let ended = CallEvent::Ended {
                 key: key(node, number),
                 outcome,
                 attempts: 2,
@@ -125,25 +126,25 @@ mod tests {
             self.says(ms, node, ended);
         }
 
-        /// How many, the shortest and the longest in ms.
+        /// Returns the number of samples, and the minimum and maximum latency in milliseconds.
         fn measured(&self) -> (u64, u64, u64) {
             let times = &self.0.times;
-            let ms = |time: Option<Span>| time.map_or(0, |time| time.as_nanos() / 1_000_000);
+            let ms = |time: Option<SimDuration>| time.map_or(0, |time| time.as_nanos() / 1_000_000);
             (times.count(), ms(times.min()), ms(times.max()))
         }
     }
 
-    fn key(client: NodeId, number: u32) -> Key {
-        Key {
+    fn key(client: NodeId, seq: u32) -> IdempotencyKey {
+        IdempotencyKey {
             client,
             incarnation: 0,
-            number,
+            seq,
             part: 0,
         }
     }
 
-    fn success() -> Outcome<CounterReply> {
-        Outcome::Success(CounterReply::Is(1))
+    fn success() -> CallOutcome<CounterReply> {
+        CallOutcome::Success(CounterReply::Is(1))
     }
 
     #[test]
@@ -156,7 +157,7 @@ mod tests {
         harness.ends(18, N0, 2, success());
         harness.ends(30, N0, 1, success());
         assert_eq!(harness.measured(), (3, 3, 20));
-        // Once only, and nothing that never began.
+        // A call that ends twice is measured once, and a call that never started is ignored.
         harness.ends(40, N0, 1, success());
         harness.ends(40, N0, 9, success());
         assert_eq!(harness.measured(), (3, 3, 20));
@@ -166,19 +167,19 @@ mod tests {
     fn what_is_no_success_has_no_latency() {
         let mut harness = Harness(Latency::new());
         for (number, outcome) in [
-            (1, Outcome::Unknown),
-            (2, Outcome::Refused),
-            (3, Outcome::Expired),
+            (1, CallOutcome::Unknown),
+            (2, CallOutcome::Refused),
+            (3, CallOutcome::Expired),
         ] {
             harness.begins(1, N0, number);
             harness.ends(2, N0, number, outcome);
         }
         harness.begins(5, N0, 4);
-        harness.fact(6, &Fact::Crashed(N0));
-        harness.fact(7, &Fact::Recovered(N0));
+        harness.fact(6, &Observation::Crashed(N0));
+        harness.fact(7, &Observation::Recovered(N0));
         harness.ends(8, N0, 4, success());
         harness.begins(9, N1, 1);
-        harness.fact(9, &Fact::Failed(N1));
+        harness.fact(9, &Observation::Byzantine(N1));
         harness.ends(10, N1, 1, success());
         assert_eq!(harness.measured().0, 0);
         assert!(harness.0.begun.is_empty());

@@ -1,16 +1,18 @@
-//! What remote calls promise, and who checks it.
+//! Properties of remote calls, and their checkers.
 //!
-//! Checkers tell calls apart by their [`Key`](super::Key)s. A client is *correct* for a call if it has neither crashed nor failed
-//! since the call began. Checkers ignore what failed clients say, and blame nobody for what failed servers say.
+//! Checkers identify a call by its [`IdempotencyKey`](super::IdempotencyKey). A node is *untrusted* if it is Byzantine
+//! or excluded from the assertion. A client is *correct* for a call if it is trusted and has not crashed since the call
+//! started. Checkers ignore the indications of untrusted clients, and never report an execution on an untrusted server
+//! as a violation.
 //!
-//! The checkers assume a well-formed history: a call begins once, at the client that its key names, before any server executes it, and it
-//! ends at most once, in the same incarnation of that client.
+//! The checkers assume a well-formed history. A call starts once, at the client that its key identifies, before any
+//! server executes it. It ends at most once, in the same incarnation of that client.
 
 mod at_most_once_effect;
 mod availability;
+mod call_metrics;
 mod call_set;
 mod deadline_respected;
-mod effort;
 mod every_call_answered;
 mod exactly_once_effect;
 #[cfg(test)]
@@ -24,78 +26,80 @@ mod single_writer;
 
 use alloc::boxed::Box;
 
-use sim_core::kernel::property::{About, Kind, Property};
+use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
 
 use super::port::Rpc;
 use super::service::Service;
 pub use at_most_once_effect::AtMostOnceEffect;
 pub use availability::Availability;
+pub use call_metrics::CallMetrics;
 pub use deadline_respected::DeadlineRespected;
-pub use effort::Effort;
 pub use every_call_answered::EveryCallAnswered;
 pub use exactly_once_effect::ExactlyOnceEffect;
 pub use honest_outcome::HonestOutcome;
 pub use latency::Latency;
 pub use linearizability::{
-    Linearizability, Operation, Response, STEPS, STEPS_PER_CALL, Unexplained, Verdict, judge,
-    judge_within,
+    Linearizability, Operation, Response, STEPS, STEPS_PER_CALL, Unexplained, Verdict, check,
+    check_within,
 };
 pub use no_lost_call::NoLostCall;
 pub use single_writer::SingleWriter;
 
-/// The properties that can be asked of remote calls.
-pub const ASKABLE: &[About] = &[
-    About {
+/// The properties that a scenario can assert for remote calls.
+pub const ASKABLE: &[PropertyInfo] = &[
+    PropertyInfo {
         name: "at_most_once_effect",
         number: "",
-        kind: Kind::Safety,
-        meaning: "No call has an effect twice, on whichever servers; what a server says again in the instant of its recovery is its log, and does not count.",
+        kind: PropertyKind::Safety,
+        description: "No call takes effect twice, on any server. Repeating a logged effect at recovery does not count.",
     },
-    About {
+    PropertyInfo {
         name: "exactly_once_effect",
         number: "",
-        kind: Kind::Liveness,
-        meaning: "Every call that succeeds or begins at a correct client eventually has its effect, none has it twice, and no server forgets one.",
+        kind: PropertyKind::Liveness,
+        description: "Every call that succeeds or starts at a correct client eventually takes effect exactly once, and no server loses an effect.",
     },
-    About {
+    PropertyInfo {
         name: "no_lost_call",
         number: "",
-        kind: Kind::Liveness,
-        meaning: "Every call that begins at a correct client is eventually carried out.",
+        kind: PropertyKind::Liveness,
+        description: "Every call that starts at a correct client is eventually executed.",
     },
-    About {
+    PropertyInfo {
         name: "every_call_answered",
         number: "",
-        kind: Kind::Liveness,
-        meaning: "Every call that a correct client is asked for begins, and every call that begins there ends, one way or another.",
+        kind: PropertyKind::Liveness,
+        description: "Every call that is submitted to a correct client starts and eventually ends with some outcome.",
     },
-    About {
+    PropertyInfo {
         name: "honest_outcome",
         number: "",
-        kind: Kind::Safety,
-        meaning: "If a call succeeds, a server carried it out and answered that; if it is refused or fails, no correct server ever carries it out.",
+        kind: PropertyKind::Safety,
+        description: "If a call succeeds, a server executed it and sent that response. If it is rejected or fails, no correct \
+            server ever executes it.",
     },
-    About {
+    PropertyInfo {
         name: "deadline_respected",
         number: "",
-        kind: Kind::Safety,
-        meaning: "A call that has a deadline ends no later, as long as its client's clock runs true.",
+        kind: PropertyKind::Safety,
+        description: "A call ends by its deadline, provided that the client's clock is accurate.",
     },
-    About {
+    PropertyInfo {
         name: "single_writer",
         number: "",
-        kind: Kind::Safety,
-        meaning: "No write under an older lease takes effect after one under a later lease.",
+        kind: PropertyKind::Safety,
+        description: "No write under an older lease takes effect after one under a later lease.",
     },
-    About {
+    PropertyInfo {
         name: "linearizability",
         number: "",
-        kind: Kind::Safety,
-        meaning: "Each call seems to take effect at one instant between its beginning and its end.",
+        kind: PropertyKind::Safety,
+        description: "Each call appears to take effect atomically between its invocation and its response.",
     },
 ];
 
-/// The checker of the property `name` over so many processes, if there is one.
+/// Returns the checker for the property `name`, or `None` if the name is unknown. No RPC checker depends on the number
+/// of nodes.
 #[must_use]
 pub fn checker<S: Service>(name: &str, _nodes: u32) -> Option<Box<dyn Property<Rpc<S>>>> {
     Some(match name {

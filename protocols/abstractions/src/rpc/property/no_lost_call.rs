@@ -1,22 +1,28 @@
-//! No lost call: every call that begins at a correct client is eventually carried out.
-//!
-//! Requests that only read count too, and a call that was refused is a lost one. A client that crashes forgets its calls:
-//! nothing is owed to those any more. Of a call that a server lets several others carry out, the first part is owed.
+//! The at-least-once property of remote calls.
 
 use alloc::format;
 
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Obligations, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, Moment, Obligations, Observation, Property, RunEnd, Violation,
+};
 use sim_core::kernel::summary::summary;
 
-use super::observer::{Observation, Observer};
-use crate::rpc::port::{Key, Rpc};
+use super::observer::{Observer, RpcObservation};
+use crate::rpc::port::{IdempotencyKey, Rpc};
 use crate::rpc::service::Service;
 
-/// The checker.
+/// A checker for at-least-once semantics: every call that starts at a correct client is eventually executed by some
+/// server.
+///
+/// The property includes read-only requests. A call that is rejected without being executed counts as lost. If a server
+/// fans a call out to several other servers, only the first part must be executed.
+///
+/// A crash cancels the pending calls of the client. Clients that are Byzantine, are excluded or have omitted a message
+/// are not checked.
 #[derive(Clone, Debug, Hash)]
 pub struct NoLostCall<S: Service> {
     observer: Observer,
-    calls: Obligations<Key, S::Request>,
+    calls: Obligations<IdempotencyKey, S::Request>,
     carried_out: u64,
 }
 
@@ -27,7 +33,7 @@ impl<S: Service> Default for NoLostCall<S> {
 }
 
 impl<S: Service> NoLostCall<S> {
-    /// For any number of processes.
+    /// Creates a checker for any number of processes.
     #[must_use]
     pub const fn new() -> Self {
         NoLostCall {
@@ -39,34 +45,34 @@ impl<S: Service> NoLostCall<S> {
 }
 
 impl<S: Service> Property<Rpc<S>> for NoLostCall<S> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Rpc<S>>) -> Result<(), Violation> {
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
         match self.observer.see(moment, fact) {
-            Some(Observation::Begun {
+            Some(RpcObservation::Begun {
                 client,
                 key,
                 request,
                 ..
             }) => {
-                self.calls.owe(key, moment, client, request.clone());
+                self.calls.add(key, moment, client, request.clone());
             }
-            Some(Observation::Executed { executed, .. }) => {
+            Some(RpcObservation::Executed { executed, .. }) => {
                 self.carried_out += u64::from(self.calls.discharge(&executed.key, moment));
             }
-            Some(Observation::Crashed(node) | Observation::Failed(node)) => {
-                self.calls.forgive(node);
+            Some(RpcObservation::Crashed(node) | RpcObservation::Failed(node)) => {
+                self.calls.cancel_for_node(node);
             }
-            Some(Observation::Omitted(node)) => self.calls.exempt(node),
-            Some(Observation::Disrupted(until)) => self.calls.suspend(moment, until),
-            Some(Observation::Requested(..) | Observation::Ended { .. }) | None => (),
+            Some(RpcObservation::Omitted(node)) => self.calls.exempt(node),
+            Some(RpcObservation::Disrupted(until)) => self.calls.suspend(moment, until),
+            Some(RpcObservation::Requested(..) | RpcObservation::Ended { .. }) | None => (),
         }
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
-        let held = Finding::held(self.carried_out, "call");
-        self.calls.settle(end, "call", held, |key, call, fate| {
-            let fate = fate.told("was carried out", "nobody carried out");
-            let (node, request) = (call.node.0, summary(&call.note));
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let held = CheckResult::held(self.carried_out, "call");
+        self.calls.finish(end, "call", held, |key, call, fate| {
+            let fate = fate.describe("was executed", "was not executed");
+            let (node, request) = (call.node.0, summary(&call.data));
             format!("node {node} began {key} {request}, which {fate}")
         })
     }
@@ -82,7 +88,7 @@ mod tests {
     use super::*;
     use crate::rpc::CounterReply::Is;
     use crate::rpc::CounterRequest::{Add, Read};
-    use crate::rpc::{Counter, Outcome};
+    use crate::rpc::{CallOutcome, Counter};
 
     fn harness() -> Harness<NoLostCall<Counter>> {
         Harness::new(NoLostCall::new())
@@ -92,7 +98,7 @@ mod tests {
     fn a_request_that_never_arrives_is_caught() {
         let mut panel = panel::<Counter>();
         let call = panel.begin(0, Read);
-        panel.end_as(call, Outcome::Unknown);
+        panel.end_as(call, CallOutcome::Unknown);
         assert_eq!(panel.violated(), ["no_lost_call"]);
     }
 
@@ -101,17 +107,17 @@ mod tests {
         let mut harness = harness();
         let calls = [1, 2, 3].map(|by| harness.begin(0, Add(by)));
         harness.execute(2, calls[0], Add(1), Is(1), Some(1));
-        let Finding::Violated(violation) = harness.finish() else {
-            panic!("two calls are lost");
+        let CheckResult::Violated(violation) = harness.finish() else {
+            panic!("two lost calls should be a violation");
         };
         assert_eq!(
-            violation.what,
-            "node 0 began #0.2 Add(2), which nobody carried out; and so for 1 more call"
+            violation.message,
+            "node 0 began #0.2 Add(2), which was not executed (and 1 more call)"
         );
         assert_eq!(violation.nodes, [NodeId(0)]);
         assert!(
-            matches!(harness.break_off(), Finding::Pending(_)),
-            "in a second"
+            matches!(harness.break_off(), CheckResult::Pending(_)),
+            "the one-second deadline has not passed yet"
         );
     }
 
@@ -122,10 +128,10 @@ mod tests {
             let call = harness.begin(0, Add(1));
             harness.wait(fires_after);
             let until = SimTime::from_nanos(1_500_000_000);
-            harness.fact(&Fact::Disrupted(until)).unwrap();
+            harness.fact(&Observation::Disrupted(until)).unwrap();
             harness.wait(2_000 - fires_after);
             harness.execute(2, call, Add(1), Is(1), Some(1));
-            assert_eq!(matches!(harness.finish(), Finding::Held(_)), holds);
+            assert_eq!(matches!(harness.finish(), CheckResult::Held(_)), holds);
         }
     }
 
@@ -134,16 +140,16 @@ mod tests {
         let mut harness = harness();
         harness.begin(0, Add(1));
         harness.begin(1, Add(1));
-        harness.fact(&Fact::Crashed(NodeId(0))).unwrap();
-        harness.fact(&Fact::Recovered(NodeId(0))).unwrap();
-        harness.fact(&Fact::Failed(NodeId(1))).unwrap();
+        harness.fact(&Observation::Crashed(NodeId(0))).unwrap();
+        harness.fact(&Observation::Recovered(NodeId(0))).unwrap();
+        harness.fact(&Observation::Byzantine(NodeId(1))).unwrap();
         harness.begin(1, Add(1));
-        assert_eq!(harness.finish(), Finding::NotExercised);
+        assert_eq!(harness.finish(), CheckResult::NotExercised);
     }
 
     #[test]
     fn forgets_calls_that_are_over() {
         let mut harness = harness();
-        assert!(harness.a_million_calls(|checker| checker.calls.open()) <= 3);
+        assert!(harness.a_million_calls(|checker| checker.calls.pending()) <= 3);
     }
 }

@@ -1,83 +1,86 @@
-//! What the facts of a run tell about calls, and which processes are believed.
+//! Translates the observations of a run into RPC events for the checkers.
 //!
-//! Checkers ignore what a failed client says. They blame nobody for what a failed server says, but if it says that it has carried
-//! out a call, they accept that as an explanation, as it may be true.
+//! The requests and indications of untrusted (Byzantine or excluded) clients are dropped. An execution on an untrusted
+//! server is passed on with a flag. It may really have happened, so checkers accept it as the justification for an
+//! outcome, but never report it as a violation.
 //!
-//! In the instant of its recovery a server repeats its last effect. That is nothing new, unless the server had crashed before it
-//! could say it.
+//! At the instant of its recovery, a server reports its last effect again. That report is a replay, unless the server
+//! crashed before it first reported the effect.
 //!
-//! Effects are identified by their numbers: a report in that instant is a repetition unless its number exceeds that of the last effect.
+//! Effect numbers distinguish the two cases: the report is new only if its number exceeds that of the server's last
+//! reported effect.
 
 use alloc::collections::{BTreeMap, VecDeque};
 
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{Fact, FailurePattern, Moment};
-use sim_core::kernel::time::{SimTime, Span};
+use sim_core::kernel::property::{FailurePattern, Moment, Observation};
+use sim_core::kernel::time::{SimDuration, SimTime};
 
-use crate::rpc::port::{Call, EffectNumber, Executed, Key, Outcome, Progress, Rpc};
+use crate::rpc::port::{Call, CallEvent, CallOutcome, EffectNumber, Executed, IdempotencyKey, Rpc};
 use crate::rpc::service::Service;
 
-/// Turns facts into observations, and keeps what it needs to know of the processes for that.
+/// A translator from [`Observation`] to [`RpcObservation`] that tracks failures and effect numbers.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Observer {
     pub(super) failures: FailurePattern,
-    /// The number of the last effect of each server.
+    /// The number of the last effect that each server reported.
     effects: BTreeMap<NodeId, u64>,
     shared: SharedEffects,
 }
 
-/// The last effects on a state that has replicas, with their numbers.
+/// The most recent effects on replicated state, sorted by effect number.
 #[derive(Clone, Debug, Default, Hash)]
-struct SharedEffects(VecDeque<(u64, Key)>);
+struct SharedEffects(VecDeque<(u64, IdempotencyKey)>);
 
-/// How many of them are remembered. A replica that comes to lead repeats only those that it did not know to be committed.
+/// The maximum number of shared effects to retain. A new leader repeats only the effects that it did not know to be
+/// committed.
 const SHARED_MAX: usize = 4096;
 
-/// What a fact tells about calls.
-pub(super) enum Observation<'a, S: Service> {
-    /// A client is asked to call.
+/// An observation that is relevant to RPC checkers.
+pub(super) enum RpcObservation<'a, S: Service> {
+    /// A client received a request to make a call.
     Requested(NodeId, &'a S::Request),
-    /// A call begins.
+    /// A call started.
     Begun {
         client: NodeId,
-        key: Key,
+        key: IdempotencyKey,
         request: &'a S::Request,
-        deadline: Option<Span>,
+        deadline: Option<SimDuration>,
     },
-    /// A call has ended.
+    /// A call ended.
     Ended {
         client: NodeId,
-        key: Key,
-        outcome: &'a Outcome<S::Reply>,
+        key: IdempotencyKey,
+        outcome: &'a CallOutcome<S::Reply>,
         attempts: u32,
     },
-    /// A server has carried a call out.
+    /// A server executed a call.
     Executed {
         server: NodeId,
         executed: &'a Executed<S::Request, S::Reply>,
-        /// It follows its algorithm.
+        /// Whether the server is neither Byzantine nor excluded.
         honest: bool,
         occurrence: Occurrence,
     },
     /// A process crashed.
     Crashed(NodeId),
-    /// A process began to deviate.
+    /// A process became Byzantine or was excluded.
     Failed(NodeId),
     /// A node omitted a message.
     Omitted(NodeId),
-    /// A temporary fault fired, and lasts until this time.
+    /// A temporary fault fired and lasts until this time.
     Disrupted(SimTime),
 }
 
-/// What a report of an effect means, compared with earlier reports of the same server.
+/// The classification of a reported effect relative to earlier reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Occurrence {
-    /// The server reports it for the first time.
+    /// The effect is reported for the first time.
     New,
-    /// The server recovers, and repeats the effect from its log, or it repeats what another replica has said.
+    /// The server replays the effect from its log during recovery, or a replica has already reported it.
     Replayed,
-    /// An earlier effect had the same number: the server has lost that one and all that followed.
+    /// An earlier effect had the same number, so the server has lost that effect and all later ones.
     Rewound,
 }
 
@@ -90,41 +93,44 @@ impl Observer {
         }
     }
 
-    /// Takes note of a fact, and gives what it tells, unless a failed client says it.
+    /// Records an observation and translates it. Returns `None` if it comes from an untrusted client or is irrelevant
+    /// to RPC checkers.
     pub(super) fn see<'a, S: Service>(
         &mut self,
         moment: Moment,
-        fact: &Fact<'a, Rpc<S>>,
-    ) -> Option<Observation<'a, S>> {
-        self.failures.see(moment, fact);
+        fact: &Observation<'a, Rpc<S>>,
+    ) -> Option<RpcObservation<'a, S>> {
+        self.failures.observe(moment, fact);
         Some(match *fact {
-            Fact::Requested(client, Either::Left(Call(request))) => {
-                self.of_client(client, Observation::Requested(client, request))?
+            Observation::Requested(client, Either::Left(Call(request))) => {
+                self.of_client(client, RpcObservation::Requested(client, request))?
             }
-            Fact::Requested(_, Either::Right(never)) => match *never {},
-            Fact::Indicated(client, Either::Left(progress)) => {
-                self.of_client(client, Observation::of(client, progress))?
+            Observation::Requested(_, Either::Right(never)) => match *never {},
+            Observation::Indicated(client, Either::Left(progress)) => {
+                self.of_client(client, RpcObservation::of(client, progress))?
             }
-            Fact::Indicated(server, Either::Right(executed)) => Observation::Executed {
+            Observation::Indicated(server, Either::Right(executed)) => RpcObservation::Executed {
                 server,
                 executed,
-                honest: !self.failures.has_failed(server),
+                honest: !self.failures.is_untrusted(server),
                 occurrence: self.occurrence(moment, server, executed),
             },
-            Fact::Crashed(node) => Observation::Crashed(node),
-            Fact::Failed(node) | Fact::Excused(node) => Observation::Failed(node),
-            Fact::Omitted(node) => Observation::Omitted(node),
-            Fact::Disrupted(until) => Observation::Disrupted(until),
-            Fact::Away(_) | Fact::Recovered(_) | Fact::Healed => return None,
+            Observation::Crashed(node) => RpcObservation::Crashed(node),
+            Observation::Byzantine(node) | Observation::Excluded(node) => {
+                RpcObservation::Failed(node)
+            }
+            Observation::Omitted(node) => RpcObservation::Omitted(node),
+            Observation::Disrupted(until) => RpcObservation::Disrupted(until),
+            Observation::Away(_) | Observation::Recovered(_) | Observation::Healed => return None,
         })
     }
 
     fn of_client<'a, S: Service>(
         &self,
         client: NodeId,
-        observation: Observation<'a, S>,
-    ) -> Option<Observation<'a, S>> {
-        (!self.failures.has_failed(client)).then_some(observation)
+        observation: RpcObservation<'a, S>,
+    ) -> Option<RpcObservation<'a, S>> {
+        (!self.failures.is_untrusted(client)).then_some(observation)
     }
 
     fn occurrence<Q, R>(
@@ -135,14 +141,14 @@ impl Observer {
     ) -> Occurrence {
         let effect = match executed.effect {
             None => return Occurrence::New,
-            // A Byzantine replica must not change what counts as new for the others.
-            Some(EffectNumber::Shared(_)) if self.failures.has_failed(server) => {
+            // Reports from a Byzantine replica must not affect the classification of reports from other replicas.
+            Some(EffectNumber::Shared(_)) if self.failures.is_untrusted(server) => {
                 return Occurrence::New;
             }
             Some(EffectNumber::Shared(number)) => return self.shared.see(number, executed.key),
             Some(EffectNumber::Own(number)) => number,
         };
-        let recovers = self.failures.recovery(server, moment).is_some();
+        let recovers = self.failures.recovery_at(server, moment).is_some();
         let comes_again = self
             .effects
             .get(&server)
@@ -160,7 +166,7 @@ impl Observer {
 }
 
 impl SharedEffects {
-    fn see(&mut self, number: u64, key: Key) -> Occurrence {
+    fn see(&mut self, number: u64, key: IdempotencyKey) -> Occurrence {
         let index = self.0.partition_point(|(known, _)| *known < number);
         let occurrence = match self.0.get(index) {
             Some(known) if *known == (number, key) => return Occurrence::Replayed,
@@ -168,7 +174,7 @@ impl SharedEffects {
                 self.0.truncate(index);
                 Occurrence::Rewound
             }
-            // It is older than all that are remembered.
+            // The effect is older than all retained effects, so assume that it is a replay.
             _ if index == 0 && self.0.len() == SHARED_MAX => return Occurrence::Replayed,
             _ => Occurrence::New,
         };
@@ -180,24 +186,24 @@ impl SharedEffects {
     }
 }
 
-impl<'a, S: Service> Observation<'a, S> {
-    const fn of(client: NodeId, progress: &'a Progress<S::Request, S::Reply>) -> Self {
+impl<'a, S: Service> RpcObservation<'a, S> {
+    const fn of(client: NodeId, progress: &'a CallEvent<S::Request, S::Reply>) -> Self {
         match progress {
-            Progress::Begun {
+            CallEvent::Begun {
                 key,
                 request,
                 deadline,
-            } => Observation::Begun {
+            } => RpcObservation::Begun {
                 client,
                 key: *key,
                 request,
                 deadline: *deadline,
             },
-            Progress::Ended {
+            CallEvent::Ended {
                 key,
                 outcome,
                 attempts,
-            } => Observation::Ended {
+            } => RpcObservation::Ended {
                 client,
                 key: *key,
                 outcome,
@@ -210,19 +216,19 @@ impl<'a, S: Service> Observation<'a, S> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::broken::is_violated;
     use crate::rpc::property::checker;
     use crate::rpc::{Counter, CounterReply, CounterRequest};
+    use crate::test_support::is_violated;
 
-    /// Returns whether reports by node 0 and by the Byzantine node 1 violate `at_most_once_effect`.
-    /// A report is the server, the number of the call, and the number of the effect.
+    /// Returns whether reports by node 0 and by the Byzantine node 1 violate `at_most_once_effect`. Each report is a
+    /// tuple of server, call sequence number and effect number.
     fn has_duplicate(reports: [(u32, u32, u64); 3]) -> bool {
-        let reports = reports.map(|(server, number, effect)| {
+        let reports = reports.map(|(server, seq, effect)| {
             let executed = Executed {
-                key: Key {
+                key: IdempotencyKey {
                     client: NodeId(2),
                     incarnation: 0,
-                    number,
+                    seq,
                     part: 0,
                 },
                 request: CounterRequest::Add(1),
@@ -231,11 +237,11 @@ mod tests {
             };
             (NodeId(server), Either::Right(executed))
         });
-        let mut facts = alloc::vec![(0, Fact::<Rpc<Counter>>::Failed(NodeId(1)))];
+        let mut facts = alloc::vec![(0, Observation::<Rpc<Counter>>::Byzantine(NodeId(1)))];
         facts.extend(
             reports
                 .iter()
-                .map(|(server, report)| (0, Fact::Indicated(*server, report))),
+                .map(|(server, report)| (0, Observation::Indicated(*server, report))),
         );
         is_violated(checker("at_most_once_effect", 3), &facts)
     }

@@ -1,4 +1,4 @@
-//! Accounts.
+//! A bank account service.
 
 use core::fmt;
 
@@ -10,20 +10,20 @@ use sim_core::kernel::time::LocalTime;
 
 use super::Service;
 
-/// Accounts that are never overdrawn.
+/// A bank that rejects overdrafts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Bank;
 
-/// What may be asked of a bank.
+/// A request to the [`Bank`] service.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum BankRequest {
-    /// Pay so much in.
+    /// Deposits an amount into an account.
     Deposit(Text, u64),
-    /// Pay so much out.
+    /// Withdraws an amount from an account.
     Withdraw(Text, u64),
-    /// Move so much from the first account to the second.
+    /// Transfers an amount from the first account to the second.
     Transfer(Text, Text, u64),
-    /// How much is there?
+    /// Reads the balance of an account.
     Balance(Text),
 }
 
@@ -38,12 +38,12 @@ impl fmt::Display for BankRequest {
     }
 }
 
-/// What a bank answers.
+/// A reply from the [`Bank`] service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum BankReply {
-    /// So much is there now; after a transfer, in the account that it came from.
+    /// The balance after the request. For a transfer, this is the balance of the source account.
     Balance(u64),
-    /// There is only so much: nothing was paid.
+    /// The request was rejected for insufficient funds. Contains the unchanged balance.
     NotEnough(u64),
 }
 
@@ -62,28 +62,28 @@ impl Service for Bank {
     type State = BTreeMap<Text, u64>;
 
     fn apply(state: &mut Self::State, request: &BankRequest, _: LocalTime) -> BankReply {
-        let held = |state: &Self::State, account| state.get(account).copied().unwrap_or(0);
+        let balance_of = |state: &Self::State, account| state.get(account).copied().unwrap_or(0);
         let (from, amount, to) = match request {
-            BankRequest::Balance(account) => return BankReply::Balance(held(state, account)),
+            BankRequest::Balance(account) => return BankReply::Balance(balance_of(state, account)),
             BankRequest::Deposit(to, amount) => (None, *amount, Some(to)),
             BankRequest::Withdraw(from, amount) => (Some(from), *amount, None),
             BankRequest::Transfer(from, to, amount) => (Some(from), *amount, Some(to)),
         };
         if let Some(from) = from {
-            let there = held(state, from);
-            let Some(left) = there.checked_sub(amount) else {
-                return BankReply::NotEnough(there);
+            let balance = balance_of(state, from);
+            let Some(remaining) = balance.checked_sub(amount) else {
+                return BankReply::NotEnough(balance);
             };
-            state.insert(from.clone(), left);
+            state.insert(from.clone(), remaining);
         }
         if let Some(to) = to {
-            let there = held(state, to);
-            state.insert(to.clone(), there.saturating_add(amount));
+            let balance = balance_of(state, to);
+            state.insert(to.clone(), balance.saturating_add(amount));
         }
-        BankReply::Balance(from.or(to).map_or(0, |account| held(state, account)))
+        BankReply::Balance(from.or(to).map_or(0, |account| balance_of(state, account)))
     }
 
-    fn reads(request: &BankRequest) -> bool {
+    fn is_read_only(request: &BankRequest) -> bool {
         matches!(request, BankRequest::Balance(_))
     }
 

@@ -1,4 +1,4 @@
-//! A counter.
+//! A counter service.
 
 use core::fmt;
 
@@ -7,32 +7,32 @@ use sim_core::kernel::time::LocalTime;
 
 use super::Service;
 
-/// A counter that begins at zero and saturates.
+/// A saturating counter that starts at zero.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Counter;
 
-/// What may be asked of a counter.
+/// A request to the [`Counter`] service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum CounterRequest {
-    /// Add so much, and say what it is then.
+    /// Adds an amount and returns the new value.
     Add(i64),
-    /// Say what it is.
+    /// Returns the current value.
     Read,
 }
 
 impl fmt::Display for CounterRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            CounterRequest::Add(by) => write!(f, "Add({by})"),
+            CounterRequest::Add(amount) => write!(f, "Add({amount})"),
             CounterRequest::Read => f.write_str("Read"),
         }
     }
 }
 
-/// What a counter answers.
+/// A reply from the [`Counter`] service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum CounterReply {
-    /// Its value.
+    /// The value of the counter after the request.
     Is(i64),
 }
 
@@ -49,13 +49,13 @@ impl Service for Counter {
     type State = i64;
 
     fn apply(state: &mut i64, request: &CounterRequest, _: LocalTime) -> CounterReply {
-        if let CounterRequest::Add(by) = request {
-            *state = state.saturating_add(*by);
+        if let CounterRequest::Add(amount) = request {
+            *state = state.saturating_add(*amount);
         }
         CounterReply::Is(*state)
     }
 
-    fn reads(request: &CounterRequest) -> bool {
+    fn is_read_only(request: &CounterRequest) -> bool {
         *request == CounterRequest::Read
     }
 }

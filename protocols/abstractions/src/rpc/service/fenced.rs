@@ -1,57 +1,61 @@
-//! A register that one client at a time may write, under a lease with a fencing token.
+//! A register whose writes are protected by a lease and a fencing token.
 //!
-//! Source: Gray and Cheriton 1989 for leases; fencing tokens: Chubby's sequencers (Burrows 2006, §2.4). The token grows with every
-//! lease, so a store that looks at it refuses who was overtaken. The store that does not look is the lesson.
+//! Each lease has a higher token than the previous one. A store that checks tokens can therefore reject writes from a
+//! client whose lease has passed to another client. The check can be disabled to demonstrate the resulting stale
+//! writes.
+//!
+//! Sources: Gray and Cheriton 1989 (leases); Burrows 2006, §2.4 (Chubby's sequencers, which are fencing tokens).
 
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::text::Text;
-use sim_core::kernel::time::{LocalTime, Span};
+use sim_core::kernel::time::{LocalTime, SimDuration};
 
-use super::{Follow, Service};
+use super::{FollowUp, Service};
 
-/// The register and the office that grants its lease, on one server.
+/// A service that hosts both the register and its lease manager.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Fenced;
+pub struct FencedRegister;
 
-/// The number of a lease: a later one is larger.
+/// A fencing token. Later leases have higher tokens.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
-pub struct Token(pub u64);
+pub struct FencingToken(pub u64);
 
-impl fmt::Display for Token {
+impl fmt::Display for FencingToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "token {}", self.0)
     }
 }
 
-/// What may be asked of the register.
+/// A request to the [`FencedRegister`] service.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum FencedRequest {
-    /// Of a client: take the lease for so long, write this under it, and give it up; and again after backing off, if
-    /// another holds it. To a server: the first of these.
+    /// Writes a value under a lease. The client acquires the lease, writes the value and releases the lease. If another
+    /// client holds the lease, it backs off and retries. A server treats this request as the first step only: acquiring
+    /// the lease.
     Guarded {
-        /// What to write.
+        /// The value to write.
         value: Text,
-        /// How long the lease is to last.
-        term: Span,
-        /// Whether the store looks at tokens.
+        /// The duration of the lease.
+        term: SimDuration,
+        /// Whether the store checks fencing tokens.
         fenced: bool,
     },
-    /// Write this under the lease of this number.
+    /// Writes a value under an acquired lease.
     Write {
-        /// What to write.
+        /// The value to write.
         value: Text,
-        /// The number of the lease.
-        token: Token,
-        /// Whether the store looks at it.
+        /// The fencing token of the lease.
+        token: FencingToken,
+        /// Whether the store checks the token.
         fenced: bool,
     },
-    /// Give the lease of this number up.
-    Release(Token),
-    /// What is there?
+    /// Releases the lease with this token.
+    Release(FencingToken),
+    /// Reads the current value.
     Look,
 }
 
@@ -66,22 +70,22 @@ impl fmt::Display for FencedRequest {
     }
 }
 
-/// What the register answers.
+/// A reply from the [`FencedRegister`] service.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum FencedReply {
-    /// The lease is yours, under this number.
-    Granted(Token),
-    /// Another holds it.
+    /// The lease was granted with this token.
+    Granted(FencingToken),
+    /// Another client holds the lease.
     Busy,
-    /// It is written.
+    /// The write succeeded.
     Written,
-    /// Nothing is written: a lease with a later number, this one, has been granted.
-    Overtaken(Token),
-    /// It is given up, if it was still held.
+    /// The write was rejected because its token is stale. Contains the token of the latest lease.
+    Overtaken(FencingToken),
+    /// The lease was released, or had already ended.
     Released,
-    /// This is there.
+    /// The current value.
     Is(Text),
-    /// Nothing is there.
+    /// The register has never been written.
     Absent,
 }
 
@@ -99,82 +103,84 @@ impl fmt::Display for FencedReply {
     }
 }
 
-/// What the server keeps.
+/// The server state of a [`FencedRegister`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Held {
+pub struct FencedState {
     value: Option<Text>,
-    /// The last lease that was granted.
-    token: Token,
-    /// Until when it lasts, on the server's clock; `None`: it was given up, or never granted.
-    until: Option<LocalTime>,
+    /// The token of the latest lease.
+    token: FencingToken,
+    /// The expiry time of the lease on the server's clock. `None` if the lease was released or never granted.
+    expires_at: Option<LocalTime>,
 }
 
-impl Service for Fenced {
-    fn is_timed(_: &FencedRequest) -> bool {
+impl Service for FencedRegister {
+    fn is_time_dependent(_: &FencedRequest) -> bool {
         true
     }
 
     type Request = FencedRequest;
     type Reply = FencedReply;
-    type State = Held;
+    type State = FencedState;
 
-    fn apply(held: &mut Held, request: &FencedRequest, at: LocalTime) -> FencedReply {
+    fn apply(state: &mut FencedState, request: &FencedRequest, at: LocalTime) -> FencedReply {
         match request {
-            FencedRequest::Guarded { .. } if held.until.is_some_and(|until| at < until) => {
+            FencedRequest::Guarded { .. }
+                if state.expires_at.is_some_and(|expires_at| at < expires_at) =>
+            {
                 FencedReply::Busy
             }
             FencedRequest::Guarded { term, .. } => {
-                held.token.0 += 1;
-                held.until = Some(at.after(*term));
-                FencedReply::Granted(held.token)
+                state.token.0 += 1;
+                state.expires_at = Some(at.after(*term));
+                FencedReply::Granted(state.token)
             }
-            FencedRequest::Write { token, fenced, .. } if *fenced && *token < held.token => {
-                FencedReply::Overtaken(held.token)
+            FencedRequest::Write { token, fenced, .. } if *fenced && *token < state.token => {
+                FencedReply::Overtaken(state.token)
             }
             FencedRequest::Write { value, .. } => {
-                held.value = Some(value.clone());
+                state.value = Some(value.clone());
                 FencedReply::Written
             }
             FencedRequest::Release(token) => {
-                if *token == held.token {
-                    held.until = None;
+                if *token == state.token {
+                    state.expires_at = None;
                 }
                 FencedReply::Released
             }
-            FencedRequest::Look => held
+            FencedRequest::Look => state
                 .value
                 .clone()
                 .map_or(FencedReply::Absent, FencedReply::Is),
         }
     }
 
-    fn reads(request: &FencedRequest) -> bool {
+    fn is_read_only(request: &FencedRequest) -> bool {
         *request == FencedRequest::Look
     }
 
-    fn follow(
+    fn follow_up(
         first: &FencedRequest,
         request: &FencedRequest,
         reply: &FencedReply,
-    ) -> Follow<FencedRequest> {
+    ) -> FollowUp<FencedRequest> {
         let FencedRequest::Guarded { value, fenced, .. } = first else {
-            return Follow::Done;
+            return FollowUp::Done;
         };
         match (request, reply) {
-            (_, FencedReply::Busy) => Follow::Again(first.clone()),
-            (_, FencedReply::Granted(token)) => Follow::Then(FencedRequest::Write {
+            (_, FencedReply::Busy) => FollowUp::Retry(first.clone()),
+            (_, FencedReply::Granted(token)) => FollowUp::Next(FencedRequest::Write {
                 value: value.clone(),
                 token: *token,
                 fenced: *fenced,
             }),
             (FencedRequest::Write { token, .. }, FencedReply::Written) => {
-                Follow::Then(FencedRequest::Release(*token))
+                FollowUp::Next(FencedRequest::Release(*token))
             }
-            _ => Follow::Done,
+            _ => FollowUp::Done,
         }
     }
 
-    fn token(request: &FencedRequest) -> Option<Token> {
+    fn fencing_token(request: &FencedRequest) -> Option<FencingToken> {
         match request {
             FencedRequest::Write { token, .. } => Some(*token),
             _ => None,

@@ -1,4 +1,4 @@
-//! Registers by their keys, with compare-and-set.
+//! A key-value store with compare-and-set.
 
 use core::fmt;
 
@@ -8,30 +8,30 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::text::Text;
 use sim_core::kernel::time::LocalTime;
 
-use super::{Follow, Service};
+use super::{FollowUp, Service};
 
-/// Registers by their keys.
+/// A key-value store in which each key has a value and a version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct KeyValue;
 
-/// What may be asked of the registers.
+/// A request to the [`KeyValue`] service.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum KeyValueRequest {
-    /// What is there?
+    /// Reads the value and version of a key.
     Get(Text),
-    /// Put this there.
+    /// Sets a key to a value.
     Put(Text, Text),
-    /// Put this there, if what is there still has this version: 0 if nothing has been put there yet.
+    /// Sets a key to a value if the key still has the expected version.
     CompareAndSet {
-        /// The key.
+        /// The key to write.
         key: Text,
-        /// The version that was read.
+        /// The expected version, or 0 if the key must not exist yet.
         version: u64,
-        /// What to put there.
+        /// The new value.
         value: Text,
     },
-    /// Of a client: read, then compare and set; and both again after backing off, if somebody else was faster (optimistic
-    /// concurrency control). To a server it is a [`KeyValueRequest::Get`].
+    /// Updates a key with optimistic concurrency control. The client reads the key and then issues a compare-and-set.
+    /// On a conflict, it backs off and retries both steps. A server treats this request as a [`KeyValueRequest::Get`].
     Update(Text, Text),
 }
 
@@ -61,16 +61,16 @@ impl fmt::Display for KeyValueRequest {
     }
 }
 
-/// What the registers answer.
+/// A reply from the [`KeyValue`] service.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum KeyValueReply {
-    /// This is there, and has this version.
+    /// The current value and its version.
     Is(Text, u64),
-    /// Nothing has been put there.
+    /// The key does not exist.
     Absent,
-    /// It is put there, and has this version.
+    /// The write succeeded. Contains the new version.
     Stored(u64),
-    /// It has another version: this one. Nothing was put there.
+    /// The compare-and-set failed because the version did not match. Contains the current version.
     Stale(u64),
 }
 
@@ -91,46 +91,47 @@ impl Service for KeyValue {
     type State = BTreeMap<Text, (Text, u64)>;
 
     fn apply(state: &mut Self::State, request: &Self::Request, _: LocalTime) -> KeyValueReply {
-        let held = state.get(request.key());
-        let now = held.map_or(0, |(_, version)| *version);
+        let entry = state.get(request.key());
+        let current_version = entry.map_or(0, |(_, version)| *version);
         let value = match request {
             KeyValueRequest::Get(_) | KeyValueRequest::Update(..) => {
-                return held.map_or(KeyValueReply::Absent, |(value, version)| {
+                return entry.map_or(KeyValueReply::Absent, |(value, version)| {
                     KeyValueReply::Is(value.clone(), *version)
                 });
             }
-            KeyValueRequest::CompareAndSet { version, .. } if *version != now => {
-                return KeyValueReply::Stale(now);
+            KeyValueRequest::CompareAndSet { version, .. } if *version != current_version => {
+                return KeyValueReply::Stale(current_version);
             }
             KeyValueRequest::CompareAndSet { value, .. } | KeyValueRequest::Put(_, value) => value,
         };
-        state.insert(request.key().clone(), (value.clone(), now + 1));
-        KeyValueReply::Stored(now + 1)
+        state.insert(request.key().clone(), (value.clone(), current_version + 1));
+        KeyValueReply::Stored(current_version + 1)
     }
 
-    fn reads(request: &Self::Request) -> bool {
+    fn is_read_only(request: &Self::Request) -> bool {
         matches!(
             request,
             KeyValueRequest::Get(_) | KeyValueRequest::Update(..)
         )
     }
 
-    fn follow(
+    fn follow_up(
         first: &Self::Request,
         request: &Self::Request,
         reply: &KeyValueReply,
-    ) -> Follow<Self::Request> {
-        let (KeyValueRequest::Update(key, value), reads) = (first, Self::reads(request)) else {
-            return Follow::Done;
+    ) -> FollowUp<Self::Request> {
+        let (KeyValueRequest::Update(key, value), is_read) = (first, Self::is_read_only(request))
+        else {
+            return FollowUp::Done;
         };
         let version = match reply {
-            KeyValueReply::Stale(_) => return Follow::Again(first.clone()),
-            KeyValueReply::Is(_, version) if reads => *version,
-            KeyValueReply::Absent if reads => 0,
-            _ => return Follow::Done,
+            KeyValueReply::Stale(_) => return FollowUp::Retry(first.clone()),
+            KeyValueReply::Is(_, version) if is_read => *version,
+            KeyValueReply::Absent if is_read => 0,
+            _ => return FollowUp::Done,
         };
         let (key, value) = (key.clone(), value.clone());
-        Follow::Then(KeyValueRequest::CompareAndSet {
+        FollowUp::Next(KeyValueRequest::CompareAndSet {
             key,
             version,
             value,
@@ -141,8 +142,8 @@ impl Service for KeyValue {
         !matches!(reply, KeyValueReply::Stale(_))
     }
 
-    /// FNV-1a over the key.
-    fn object(request: &Self::Request) -> u64 {
+    /// Returns the FNV-1a hash of the key.
+    fn object_id(request: &Self::Request) -> u64 {
         let step = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
         request
             .key()

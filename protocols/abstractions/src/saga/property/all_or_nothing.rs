@@ -1,50 +1,63 @@
-//! All or nothing: a saga has the effect of all its steps in the end, or none.
-//!
-//! A saga has one outcome: a coordinator that repeats it after a recovery must not change it.
+//! The `all_or_nothing` property (atomicity).
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::vec::Vec;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 
-use crate::atomic_commit::Outcome;
-use crate::saga::port::{Progress, SagaId, Sagas};
-use crate::seen::Seen;
+use crate::atomic_commit::TransactionOutcome;
+use crate::saga::port::{SagaEvent, SagaId, Sagas};
+use crate::seen::SeenSet;
 
-/// The checker. It remembers sagas that have not ended.
+/// Checks that a saga commits only if all of its steps are executed and not compensated, and aborts only if all of its
+/// executed steps are compensated.
+///
+/// A saga has one outcome: a coordinator that repeats the outcome after a recovery must not change it. The checker
+/// stores the steps of each saga until the saga ends.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct AllOrNothing {
     failures: FailurePattern,
     open: BTreeMap<SagaId, Steps>,
     /// The sagas that have ended, by outcome, coordinator and incarnation.
-    outcomes: Seen<(Outcome, NodeId, u32)>,
+    outcomes: SeenSet<(TransactionOutcome, NodeId, u32)>,
     ended: u64,
 }
 
 #[derive(Clone, Debug, Default, Hash)]
 struct Steps {
     of: u32,
-    /// Whose step is done and not compensated.
+    /// The services whose steps are executed and not compensated.
     done: BTreeSet<NodeId>,
 }
 
 impl AllOrNothing {
-    fn on_end(&mut self, saga: SagaId, outcome: Outcome, moment: Moment) -> Result<(), Violation> {
+    fn on_end(
+        &mut self,
+        saga: SagaId,
+        outcome: TransactionOutcome,
+        moment: Moment,
+    ) -> Result<(), Violation> {
         let (opposite, what) = match outcome {
-            Outcome::Commit => (Outcome::Abort, "committed after it had aborted"),
-            Outcome::Abort => (Outcome::Commit, "aborted after it had committed"),
+            TransactionOutcome::Commit => {
+                (TransactionOutcome::Abort, "committed after it had aborted")
+            }
+            TransactionOutcome::Abort => {
+                (TransactionOutcome::Commit, "aborted after it had committed")
+            }
         };
         let origin = |outcome| (outcome, saga.coordinator, saga.incarnation);
-        if self.outcomes.contains_from(origin(opposite), saga.number) {
+        if self.outcomes.contains_from(origin(opposite), saga.seq) {
             return Err(Violation::new(
                 moment,
                 &[saga.coordinator],
                 format!("saga {saga} {what}"),
             ));
         }
-        self.outcomes.insert_from(origin(outcome), saga.number);
+        self.outcomes.insert_from(origin(outcome), saga.seq);
         // A recovering coordinator repeats the outcome.
         let Some(Steps { of, done }) = self.open.remove(&saga) else {
             return Ok(());
@@ -52,13 +65,13 @@ impl AllOrNothing {
         self.ended += 1;
         let count = done.len();
         let what = match outcome {
-            Outcome::Commit if count < of as usize => {
-                format!("saga {saga} committed, and {count} of its {of} steps are done")
+            TransactionOutcome::Commit if count < of as usize => {
+                format!("saga {saga} committed with only {count} of its {of} steps executed")
             }
-            Outcome::Abort if count > 0 => {
-                format!("saga {saga} aborted, and {count} of its steps are not compensated")
+            TransactionOutcome::Abort if count > 0 => {
+                format!("saga {saga} aborted with {count} of its steps not compensated")
             }
-            Outcome::Commit | Outcome::Abort => return Ok(()),
+            TransactionOutcome::Commit | TransactionOutcome::Abort => return Ok(()),
         };
         let nodes: Vec<NodeId> = done.into_iter().chain([saga.coordinator]).collect();
         Err(Violation::new(moment, &nodes, what))
@@ -66,33 +79,33 @@ impl AllOrNothing {
 }
 
 impl Property<Sagas> for AllOrNothing {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Sagas>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
-        let Fact::Indicated(node, said) = *fact else {
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Sagas>) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
+        let Observation::Indicated(node, said) = *fact else {
             return Ok(());
         };
-        if self.failures.has_failed(node) {
+        if self.failures.is_untrusted(node) {
             return Ok(());
         }
         match *said {
-            Progress::Begun { saga, steps } => self.open.entry(saga).or_default().of = steps,
-            Progress::Done(saga) => {
+            SagaEvent::Begun { saga, steps } => self.open.entry(saga).or_default().of = steps,
+            SagaEvent::Done(saga) => {
                 if let Some(steps) = self.open.get_mut(&saga) {
                     steps.done.insert(node);
                 }
             }
-            Progress::Compensated(saga) => {
+            SagaEvent::Compensated(saga) => {
                 if let Some(steps) = self.open.get_mut(&saga) {
                     steps.done.remove(&node);
                 }
             }
-            Progress::Refused(_) => (),
-            Progress::Ended(saga, outcome) => return self.on_end(saga, outcome, moment),
+            SagaEvent::Refused(_) => (),
+            SagaEvent::Ended(saga, outcome) => return self.on_end(saga, outcome, moment),
         }
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.ended, "saga")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.ended, "saga")
     }
 }

@@ -1,33 +1,39 @@
-//! Integrity: each step has its effect once, and is taken back once.
+//! The saga `integrity` property.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 
-use crate::saga::port::{Progress, SagaId, Sagas};
+use crate::saga::port::{SagaEvent, SagaId, Sagas};
 
-/// The checker. It remembers every step.
+/// Checks that a service executes its step of a saga at most once, and compensates it at most once and only after
+/// executing it.
+///
+/// A service may repeat the current state of a step at the instant of its recovery. The checker stores every step for
+/// the entire run.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Integrity {
     failures: FailurePattern,
-    /// Since when a step is done; or, if that is true, compensated.
+    /// The moment of each step's last state change, and whether the step is compensated.
     steps: BTreeMap<(NodeId, SagaId), (Moment, bool)>,
 }
 
 impl Property<Sagas> for Integrity {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Sagas>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Sagas>) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         let (node, saga, compensates) = match *fact {
-            Fact::Indicated(node, Progress::Done(saga)) => (node, *saga, false),
-            Fact::Indicated(node, Progress::Compensated(saga)) => (node, *saga, true),
+            Observation::Indicated(node, SagaEvent::Done(saga)) => (node, *saga, false),
+            Observation::Indicated(node, SagaEvent::Compensated(saga)) => (node, *saga, true),
             _ => return Ok(()),
         };
         let known = self.steps.get(&(node, saga)).copied();
         let says_again = known.is_some_and(|(_, was_compensated)| was_compensated == compensates)
-            && self.failures.recovery(node, moment).is_some();
-        if self.failures.has_failed(node) || says_again {
+            && self.failures.recovery_at(node, moment).is_some();
+        if self.failures.is_untrusted(node) || says_again {
             return Ok(());
         }
         let what = match (known, compensates) {
@@ -35,17 +41,19 @@ impl Property<Sagas> for Integrity {
                 self.steps.insert((node, saga), (moment, compensates));
                 return Ok(());
             }
-            (None, true) => format!("compensated its step of saga {saga}, and had not done it"),
+            (None, true) => {
+                format!("compensated its step of saga {saga} without having executed it")
+            }
             (Some((_, true)), true) => format!("compensated its step of saga {saga} again"),
-            (Some(_), false) => format!("did its step of saga {saga} again"),
+            (Some(_), false) => format!("executed its step of saga {saga} again"),
         };
         Err(Violation {
-            before: known.map(|(since, _)| since),
+            conflicts_with: known.map(|(since, _)| since),
             ..Violation::new(moment, &[node], format!("node {} {what}", node.0))
         })
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.steps.len() as u64, "step")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.steps.len() as u64, "step")
     }
 }

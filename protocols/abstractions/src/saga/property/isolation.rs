@@ -1,64 +1,68 @@
-//! Isolation: nobody goes by what is taken back later.
-//!
-//! Source: Adya 1999, G1a (aborted reads). Sagas do not promise it (Garcia-Molina and Salem 1987).
+//! The saga `isolation` property.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{End, Fact, FailurePattern, Finding, Moment, Property, Violation};
+use sim_core::kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 
-use crate::saga::port::{Progress, SagaId, Sagas};
+use crate::saga::port::{SagaEvent, SagaId, Sagas};
 
-/// The checker. A service refuses a step if others take its room: it goes by all of these.
+/// Checks that no service rejects a step because of another saga's step that it later compensates.
+///
+/// Such a rejection is an aborted read (G1a in Adya 1999). Sagas do not guarantee this property (Garcia-Molina and
+/// Salem 1987). A service rejects a step when other steps use all of its capacity, so a rejection depends on every
+/// uncompensated step at that service.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Isolation {
     failures: FailurePattern,
-    /// The steps that take room at each service, with the first saga that was refused because of them.
+    /// The steps that use capacity at each service, each with the first saga that was rejected because of it.
     done: BTreeMap<NodeId, BTreeMap<SagaId, Option<(SagaId, Moment)>>>,
     steps: u64,
 }
 
 impl Property<Sagas> for Isolation {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Sagas>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
-        let Fact::Indicated(node, said) = *fact else {
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Sagas>) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
+        let Observation::Indicated(node, said) = *fact else {
             return Ok(());
         };
-        if self.failures.has_failed(node) {
+        if self.failures.is_untrusted(node) {
             return Ok(());
         }
         let done = self.done.entry(node).or_default();
         match *said {
-            Progress::Done(saga) => {
+            SagaEvent::Done(saga) => {
                 self.steps += u64::from(!done.contains_key(&saga));
                 done.entry(saga).or_default();
             }
-            // A recovering service repeats an old refusal. Other sagas may hold the capacity by now.
-            Progress::Refused(_) if self.failures.recovery(node, moment).is_some() => (),
-            Progress::Refused(saga) => {
+            // A recovering service repeats an old rejection. Other sagas may hold the capacity by now.
+            SagaEvent::Refused(_) if self.failures.recovery_at(node, moment).is_some() => (),
+            SagaEvent::Refused(saga) => {
                 for (_, refused) in done.iter_mut().filter(|(other, _)| **other != saga) {
                     refused.get_or_insert((saga, moment));
                 }
             }
-            Progress::Compensated(saga) => {
+            SagaEvent::Compensated(saga) => {
                 if let Some(Some((refused, since))) = done.remove(&saga) {
                     let what = format!(
-                        "node {} had refused saga {refused} because of saga {saga}, whose step it compensated",
+                        "node {} rejected saga {refused} because of saga {saga}, whose step it later compensated",
                         node.0
                     );
                     return Err(Violation {
-                        before: Some(since),
+                        conflicts_with: Some(since),
                         ..Violation::new(moment, &[node], what)
                     });
                 }
             }
-            Progress::Begun { .. } | Progress::Ended(..) => (),
+            SagaEvent::Begun { .. } | SagaEvent::Ended(..) => (),
         }
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::held(self.steps, "step")
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.steps, "step")
     }
 }

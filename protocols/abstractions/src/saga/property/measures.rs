@@ -1,45 +1,46 @@
-//! What can be measured of sagas: how long others see half of them.
+//! The `half_done` metric.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
 
-use sim_core::kernel::distribution::Distribution;
+use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::property::{
-    End, Fact, Finding, Measure, Metric, Moment, Property, Quantity, Violation,
+    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
+    Violation,
 };
 use sim_core::kernel::time::SimTime;
 
-use crate::saga::port::{Progress, SagaId, Sagas};
+use crate::saga::port::{SagaEvent, SagaId, Sagas};
 
-/// The observer.
+/// An observer that measures how long the intermediate state of each saga is visible, from its first step to its end.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Measures {
-    /// Sagas that have begun and not ended, and when the first step of each was done.
+    /// The sagas that have begun and not ended, each with the time of its first executed step.
     open: BTreeMap<SagaId, Option<SimTime>>,
-    times: Distribution,
+    times: Histogram,
 }
 
 impl Measures {
-    /// What it finds.
-    pub const METRICS: &'static [Metric] = &[Metric::times(
+    /// The metrics that this observer reports.
+    pub const METRICS: &'static [Metric] = &[Metric::durations(
         "half_done",
-        "time from the first step of a saga until it ends: so long others see what may be taken back",
+        "time from the first step of a saga until it ends, during which others can observe its intermediate state",
     )];
 }
 
 impl Property<Sagas> for Measures {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Sagas>) -> Result<(), Violation> {
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Sagas>) -> Result<(), Violation> {
         match *fact {
-            Fact::Indicated(_, Progress::Begun { saga, .. }) => {
+            Observation::Indicated(_, SagaEvent::Begun { saga, .. }) => {
                 self.open.entry(*saga).or_default();
             }
-            // Who recovers says once more what is over.
-            Fact::Indicated(_, Progress::Done(saga)) => {
+            // A recovering service may repeat a step of a saga that has already ended.
+            Observation::Indicated(_, SagaEvent::Done(saga)) => {
                 if let Some(since) = self.open.get_mut(saga) {
                     since.get_or_insert(moment.at);
                 }
             }
-            Fact::Indicated(_, Progress::Ended(saga, _)) => {
+            Observation::Indicated(_, SagaEvent::Ended(saga, _)) => {
                 if let Some(Some(since)) = self.open.remove(saga) {
                     self.times.add(since, moment);
                 }
@@ -49,10 +50,10 @@ impl Property<Sagas> for Measures {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
-        Finding::Measured(vec![Measure {
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::Measured(vec![Measurement {
             name: "half_done",
-            quantity: Quantity::Times(self.times.clone()),
+            value: MeasuredValue::Durations(self.times.clone()),
         }])
     }
 }

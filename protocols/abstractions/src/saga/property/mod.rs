@@ -1,6 +1,7 @@
-//! What sagas promise, and who checks it.
+//! Saga properties and their checkers.
 //!
-//! Of the four letters of ACID (Haerder and Reuter 1983) they keep all but the I: `isolation` can be asked for, and is not promised.
+//! Sagas provide the ACID properties (Haerder and Reuter 1983) except isolation. A scenario can assert `isolation`, but
+//! sagas do not guarantee it.
 
 mod all_or_nothing;
 mod integrity;
@@ -12,7 +13,7 @@ mod tests;
 
 use alloc::boxed::Box;
 
-use sim_core::kernel::property::{About, Kind, Property};
+use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
 
 use super::port::Sagas;
 pub use all_or_nothing::AllOrNothing;
@@ -21,31 +22,31 @@ pub use isolation::Isolation;
 pub use measures::Measures;
 pub use termination::Termination;
 
-/// The properties that can be asked of sagas.
-pub const ASKABLE: &[About] = &[
-    About::new(
+/// The properties that a scenario can assert for sagas.
+pub const ASKABLE: &[PropertyInfo] = &[
+    PropertyInfo::new(
         "termination",
-        Kind::Liveness,
+        PropertyKind::Liveness,
         "Every saga that has begun eventually commits or aborts.",
     ),
-    About::new(
+    PropertyInfo::new(
         "all_or_nothing",
-        Kind::Safety,
-        "When a saga commits all its steps are done, and when it aborts all that were done are compensated.",
+        PropertyKind::Safety,
+        "When a saga commits, all of its steps have been executed. When it aborts, all executed steps have been compensated.",
     ),
-    About::new(
+    PropertyInfo::new(
         "integrity",
-        Kind::Safety,
-        "No service does its step of a saga twice, and none compensates what it has not done or has compensated already.",
+        PropertyKind::Safety,
+        "No service executes a step twice, or compensates a step that is not executed or already compensated.",
     ),
-    About::new(
+    PropertyInfo::new(
         "isolation",
-        Kind::Safety,
-        "No step is refused because of a step of another saga that is compensated later.",
+        PropertyKind::Safety,
+        "No step is rejected because of a step of another saga that is later compensated.",
     ),
 ];
 
-/// The checker of the property `name`, if there is one.
+/// Returns the checker for the property `name`, or `None` if the name is unknown.
 #[must_use]
 pub fn checker(name: &str) -> Option<Box<dyn Property<Sagas>>> {
     Some(match name {

@@ -1,16 +1,16 @@
-//! Termination: no saga stays half done.
-//!
-//! The obligation lapses if the coordinator omits a message or becomes Byzantine, but not if it crashes.
+//! The saga `termination` property.
 
 use alloc::format;
 
 use sim_core::kernel::property::{
-    End, Fact, FailurePattern, Finding, Moment, Obligations, Property, Violation,
+    CheckResult, FailurePattern, Moment, Obligations, Observation, Property, RunEnd, Violation,
 };
 
-use crate::saga::port::{Progress, SagaId, Sagas};
+use crate::saga::port::{SagaEvent, SagaId, Sagas};
 
-/// The checker. A crash releases nobody: it is what this is about.
+/// Checks that every saga that has begun eventually commits or aborts.
+///
+/// The obligation is canceled if the coordinator omits a message or becomes Byzantine, but not if it crashes.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Termination {
     failures: FailurePattern,
@@ -19,33 +19,35 @@ pub struct Termination {
 }
 
 impl Property<Sagas> for Termination {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Sagas>) -> Result<(), Violation> {
-        self.failures.see(moment, fact);
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Sagas>) -> Result<(), Violation> {
+        self.failures.observe(moment, fact);
         match *fact {
-            Fact::Indicated(node, _) if self.failures.has_failed(node) => (),
-            Fact::Indicated(node, Progress::Begun { saga, .. }) => {
-                self.open.owe(*saga, moment, node, ());
+            Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
+            Observation::Indicated(node, SagaEvent::Begun { saga, .. }) => {
+                self.open.add(*saga, moment, node, ());
             }
-            Fact::Indicated(_, Progress::Ended(saga, _)) => {
+            Observation::Indicated(_, SagaEvent::Ended(saga, _)) => {
                 self.ended += u64::from(self.open.discharge(saga, moment));
             }
-            Fact::Failed(node) | Fact::Excused(node) => self.open.forgive(node),
-            Fact::Omitted(node) => self.open.exempt(node),
-            Fact::Disrupted(until) => self.open.suspend(moment, until),
-            Fact::Requested(..)
-            | Fact::Indicated(..)
-            | Fact::Recovered(_)
-            | Fact::Healed
-            | Fact::Away(_)
-            | Fact::Crashed(_) => (),
+            Observation::Byzantine(node) | Observation::Excluded(node) => {
+                self.open.cancel_for_node(node)
+            }
+            Observation::Omitted(node) => self.open.exempt(node),
+            Observation::Disrupted(until) => self.open.suspend(moment, until),
+            Observation::Requested(..)
+            | Observation::Indicated(..)
+            | Observation::Recovered(_)
+            | Observation::Healed
+            | Observation::Away(_)
+            | Observation::Crashed(_) => (),
         }
         Ok(())
     }
 
-    fn finish(&mut self, end: &End) -> Finding {
-        let held = Finding::held(self.ended, "saga");
-        self.open.settle(end, "saga", held, |saga, _, fate| {
-            let fate = fate.told("ended", "has not ended");
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let held = CheckResult::held(self.ended, "saga");
+        self.open.finish(end, "saga", held, |saga, _, fate| {
+            let fate = fate.describe("ended", "has not ended");
             format!("saga {saga} had begun, and {fate}")
         })
     }

@@ -1,4 +1,4 @@
-//! Deferred copies must change nothing but memory.
+//! Tests that deferring copies affects only memory use.
 
 use std::fmt;
 
@@ -6,18 +6,20 @@ use serde::{Deserialize, Serialize};
 
 use crate::kernel::prelude::*;
 use crate::kernel::random::{Delay, Probability};
-use crate::sim::{Action, Cut, Ended, Fault, Lasting, Outcome, Setup, Sim, Trigger};
+use crate::sim::{
+    Action, Fault, FaultDuration, NetworkPartition, Setup, Sim, SimOutcome, StopReason, Trigger,
+};
 use crate::trace::Recorder;
 
 const NODES: u32 = 150;
 
-/// Floods: who hears of a number for the first time tells a group; and it arms timers and writes letters besides, so that
-/// much happens at one time.
+/// A flooding protocol. A node multicasts each new number that it receives. It also arms timers and sends unicasts, so
+/// that many events are simultaneous.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Flood {
-    heard: u32,
-    /// It tells all, always.
-    all: bool,
+    highest_seen: u32,
+    /// Whether to always broadcast to all nodes.
+    always_broadcast: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -43,10 +45,10 @@ impl Protocol for Flood {
                 }
             }
             Event::Indication(Arrival { msg: Wave(n), from }) => {
-                if n > self.heard && n < 4 {
-                    self.heard = n;
+                if n > self.highest_seen && n < 4 {
+                    self.highest_seen = n;
                     let group = match fx.me().0 % 4 {
-                        _ if self.all => Group::All,
+                        _ if self.always_broadcast => Group::All,
                         0 => Group::All,
                         1 => Group::Others,
                         2 => Group::Neighbours,
@@ -54,7 +56,7 @@ impl Protocol for Flood {
                     };
                     fx.send(group, Wave(n));
                     let after = u64::from(fx.me().0 % 7);
-                    fx.arm(n, Span::from_millis(after));
+                    fx.arm(n, SimDuration::from_millis(after));
                     fx.send(from, Wave(0));
                 }
             }
@@ -65,72 +67,76 @@ impl Protocol for Flood {
     }
 }
 
-/// A cluster that lives with this law of delay and these faults.
-fn setup(law: &Delay, faults: &[Fault]) -> Setup {
+/// Returns a setup with the given latency distribution and faults.
+fn setup(distribution: &Delay, faults: &[Fault]) -> Setup {
     let mut setup = Setup::new(NODES, 5);
-    setup.network.law.latency = law.sampler().expect("a law of delay");
-    setup.limits.events = u64::MAX;
-    setup.limits.at = Span::MAX;
+    setup.network.default_channel.latency = distribution
+        .sampler()
+        .expect("the delay distribution should be valid");
+    setup.limits.max_events = u64::MAX;
+    setup.limits.max_time = SimDuration::MAX;
     setup.faults = faults.to_vec();
-    setup.counted = 1;
+    setup.counted_faults = 1;
     setup
 }
 
-/// A run in which so many entries are a window, and how many group sends were deferred.
-fn run(setup: &Setup, window: u64) -> (Outcome, u64) {
+/// Runs with the given window size. Returns the outcome and the number of deferred multicasts.
+fn run(setup: &Setup, window: u64) -> (SimOutcome, u64) {
     let mut sim = Sim::new(setup.clone(), |_| Flood::default());
-    sim.engine.schedule.deferred.window = window;
+    sim.engine.scheduler.deferred.window_size = window;
     let outcome = sim.run();
-    assert!(sim.engine.schedule.deferred.len() == 0 || outcome.ended != Ended::Quiescent);
-    (outcome, sim.engine.schedule.deferred.sent)
+    assert!(
+        sim.engine.scheduler.deferred.len() == 0 || outcome.stop_reason != StopReason::Quiescent
+    );
+    (outcome, sim.engine.scheduler.deferred.multicast_count)
 }
 
-fn laws() -> [Delay; 6] {
-    let ms = Span::from_millis;
+fn distributions() -> [Delay; 6] {
+    let ms = SimDuration::from_millis;
     [
         Delay::Uniform {
             min: ms(1),
             max: ms(10),
         },
-        // Everything at the same few times, or at once.
+        // Distributions with many ties, including zero delay.
         Delay::Empirical([ms(1), ms(2), ms(3)].into()),
         Delay::Fixed(ms(2)),
-        Delay::Fixed(Span::ZERO),
+        Delay::Fixed(SimDuration::ZERO),
         Delay::Exponential {
             mean: ms(3),
-            min: Span::ZERO,
+            min: SimDuration::ZERO,
             max: None,
         },
-        // Some messages are on their way until the end of time.
+        // Some messages stay in flight until the maximum time.
         Delay::Uniform {
-            min: Span::ZERO,
-            max: Span::MAX,
+            min: SimDuration::ZERO,
+            max: SimDuration::MAX,
         },
     ]
 }
 
-/// Faults that strike while copies are on their way, and in the middle of a group send.
-fn faults() -> Vec<(Trigger, Action, Lasting)> {
-    let ms = Span::from_millis;
+/// Returns faults that occur while copies are in flight or in the middle of a multicast.
+fn faults() -> Vec<(Trigger, Action, FaultDuration)> {
+    let ms = SimDuration::from_millis;
     let at = |at| Trigger::At(ms(at));
     let crash = |node| Action::Crash {
         node: NodeId(node),
         disk_lost: false,
     };
-    let half = Probability::ratio(1, 2).expect("a probability");
+    let half = Probability::ratio(1, 2).expect("1/2 is a valid probability");
     vec![
         (
             Trigger::AfterSends(NodeId(3), 70),
             crash(3),
-            Lasting::Forever,
+            FaultDuration::Forever,
         ),
         (
             Trigger::AfterSends(NodeId(8), 40),
             crash(8),
-            Lasting::For(ms(2)),
+            FaultDuration::For(ms(2)),
         ),
-        (at(3), crash(11), Lasting::For(ms(2))),
-        (at(2), Action::Pause(NodeId(20)), Lasting::For(ms(4))),
+        (at(3), crash(11), FaultDuration::For(ms(2))),
+        (at(2), Action::Pause(NodeId(20)), FaultDuration::For(ms(4))),
         (
             at(2),
             Action::Omit {
@@ -138,61 +144,65 @@ fn faults() -> Vec<(Trigger, Action, Lasting)> {
                 send: half,
                 receive: half,
             },
-            Lasting::For(ms(3)),
+            FaultDuration::For(ms(3)),
         ),
         (
             at(4),
-            Action::Cut {
-                cut: Cut::Groups((0..NODES).map(|node| node / 60).collect()),
+            Action::Partition {
+                partition: NetworkPartition::Groups((0..NODES).map(|node| node / 60).collect()),
                 flap: None,
             },
-            Lasting::For(ms(2)),
+            FaultDuration::For(ms(2)),
         ),
     ]
 }
 
 #[test]
-fn a_run_is_the_same_however_much_is_put_off() {
-    for law in laws() {
-        let setup = setup(&law, &[]);
-        let (whole, sent) = run(&setup, u64::MAX);
+fn outcome_is_independent_of_window_size() {
+    for distribution in distributions() {
+        let setup = setup(&distribution, &[]);
+        let (baseline, sent) = run(&setup, u64::MAX);
         assert_eq!(sent, 0);
-        assert_eq!(whole.ended, Ended::Quiescent);
-        assert!(whole.counters.received > 20_000, "{:?}", whole.counters);
+        assert_eq!(baseline.stop_reason, StopReason::Quiescent);
+        assert!(
+            baseline.counters.received > 20_000,
+            "{:?}",
+            baseline.counters
+        );
         for window in [1, 3, 40, 500, 3_000, 20_000] {
             let (outcome, sent) = run(&setup, window);
             assert_eq!(
                 format!("{outcome:?}"),
-                format!("{whole:?}"),
-                "{law:?}, {window}"
+                format!("{baseline:?}"),
+                "{distribution:?}, {window}"
             );
             let expected = if window < 1_000 { 200 } else { 1 };
             assert!(
                 sent >= expected,
-                "{sent} group sends were deferred: {law:?}, {window}"
+                "{sent} multicasts were deferred: {distribution:?}, {window}"
             );
         }
     }
 }
 
 #[test]
-fn faults_may_strike_while_copies_are_put_off() {
-    for law in laws() {
-        for (trigger, action, lasting) in faults() {
+fn outcome_with_faults_is_independent_of_window_size() {
+    for distribution in distributions() {
+        for (trigger, action, duration) in faults() {
             let fault = Fault {
                 number: 0,
                 trigger,
                 action,
-                lasting,
+                duration,
             };
-            let setup = setup(&law, std::slice::from_ref(&fault));
-            let whole = run(&setup, u64::MAX).0;
+            let setup = setup(&distribution, std::slice::from_ref(&fault));
+            let baseline = run(&setup, u64::MAX).0;
             for window in [3, 500] {
                 let outcome = run(&setup, window).0;
                 assert_eq!(
                     format!("{outcome:?}"),
-                    format!("{whole:?}"),
-                    "{law:?}, {fault:?}"
+                    format!("{baseline:?}"),
+                    "{distribution:?}, {fault:?}"
                 );
             }
         }
@@ -200,46 +210,49 @@ fn faults_may_strike_while_copies_are_put_off() {
 }
 
 #[test]
-fn a_run_that_is_cut_short_is_the_same_too() {
-    for law in laws() {
+fn outcome_at_a_limit_is_independent_of_window_size() {
+    for distribution in distributions() {
         for limit in [1_000, 25_001, 40_000] {
-            let mut events = setup(&law, &[]);
-            events.limits.events = limit;
-            let mut memory = setup(&law, &[]);
-            memory.limits.memory = 16 * limit;
-            let mut time = setup(&law, &[]);
-            time.limits.at = Span::from_nanos(100 * limit);
+            let mut events = setup(&distribution, &[]);
+            events.limits.max_events = limit;
+            let mut memory = setup(&distribution, &[]);
+            memory.limits.max_memory = 16 * limit;
+            let mut time = setup(&distribution, &[]);
+            time.limits.max_time = SimDuration::from_nanos(100 * limit);
             for setup in [events, memory, time] {
-                let whole = run(&setup, u64::MAX).0;
+                let baseline = run(&setup, u64::MAX).0;
                 let outcome = run(&setup, 100).0;
                 assert_eq!(
                     format!("{outcome:?}"),
-                    format!("{whole:?}"),
-                    "{law:?}, {limit}"
+                    format!("{baseline:?}"),
+                    "{distribution:?}, {limit}"
                 );
             }
         }
     }
 }
 
-/// Whoever records sees the same run, and the same limits.
+/// Recording a trace changes neither the execution nor the point at which a limit is reached.
 #[test]
-fn recording_changes_nothing() {
-    for law in laws() {
+fn recording_does_not_change_outcome() {
+    for distribution in distributions() {
         for memory in [400_000, u64::MAX] {
-            let mut setup = setup(&law, &[]);
-            setup.limits.memory = memory;
-            let whole = run(&setup, u64::MAX).0;
+            let mut setup = setup(&distribution, &[]);
+            setup.limits.max_memory = memory;
+            let baseline = run(&setup, u64::MAX).0;
             for window in [100, u64::MAX] {
                 let mut sim = Sim::new(setup.clone(), |_| Flood::default());
-                sim.engine.schedule.deferred.window = window;
+                sim.engine.scheduler.deferred.window_size = window;
                 sim.record(Recorder::new(true, usize::MAX));
                 let mut outcome = sim.run();
-                let trace = outcome.trace.take().expect("it was recorded");
+                let trace = outcome
+                    .trace
+                    .take()
+                    .expect("a trace should have been recorded");
                 assert_eq!(
                     format!("{outcome:?}"),
-                    format!("{whole:?}"),
-                    "{law:?}, {memory}"
+                    format!("{baseline:?}"),
+                    "{distribution:?}, {memory}"
                 );
                 assert_eq!(trace.records.len() as u64, outcome.events);
             }
@@ -247,24 +260,25 @@ fn recording_changes_nothing() {
     }
 }
 
-/// The queue is what takes memory: it holds a window, not all that is in flight.
+/// The queue dominates memory use, so it must hold only one window and not all messages in flight.
 #[test]
-fn the_queue_holds_a_window() {
+fn queue_holds_only_one_window() {
     let mut setup = Setup::new(2_000, 5);
-    let law = laws()[0].sampler();
-    setup.network.law.latency = law.expect("a law of delay");
-    setup.limits.events = 600_000;
+    let distribution = distributions()[0].sampler();
+    setup.network.default_channel.latency =
+        distribution.expect("the delay distribution should be valid");
+    setup.limits.max_events = 600_000;
     let all = Flood {
-        all: true,
+        always_broadcast: true,
         ..Flood::default()
     };
     let mut sim = Sim::new(setup, |_| all.clone());
-    sim.engine.schedule.deferred.window = 20_000;
+    sim.engine.scheduler.deferred.window_size = 20_000;
     let outcome = sim.run();
-    assert_eq!(outcome.ended, Ended::Events);
+    assert_eq!(outcome.stop_reason, StopReason::Events);
     let (pending, queued) = (
-        sim.engine.schedule.pending(),
-        sim.engine.schedule.queue.len(),
+        sim.engine.scheduler.pending(),
+        sim.engine.scheduler.queue.len(),
     );
     assert!(
         pending > 300_000 && queued < 40_000,

@@ -1,4 +1,4 @@
-//! The order of the queue, by hand and against a model.
+//! Example-based and model-based tests of the queue's ordering.
 
 use super::*;
 use proptest::prelude::*;
@@ -6,17 +6,18 @@ use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 use std::collections::BTreeMap;
 
-/// The queue beside its definition, a map ordered by (time, number of the push). `handle` is that number.
+/// The queue together with a reference model, which is a map ordered by time and push count. Each entry's `handle` is
+/// its push count.
 #[derive(Default)]
-struct Pair {
-    queue: Queue,
-    model: BTreeMap<(u64, u32), Entry>,
+struct CheckedQueue {
+    queue: EventQueue,
+    model: BTreeMap<(u64, u32), QueueEntry>,
     pushes: u32,
 }
 
-impl Pair {
+impl CheckedQueue {
     fn push(&mut self, at: u64) {
-        let entry = Entry {
+        let entry = QueueEntry {
             at,
             node: self.pushes % 7,
             handle: self.pushes,
@@ -47,40 +48,40 @@ impl Pair {
     }
 }
 
-/// Draws a number of 44 bits.
+/// Returns 44 random bits.
 fn draw(random: &mut ChaCha8Rng) -> u64 {
     random.next_u64() >> 20
 }
 
 #[test]
-fn an_entry_is_16_bytes() {
-    // The budget of memory for a message in flight rests on it.
-    assert_eq!(size_of::<Entry>(), 16);
+fn entry_is_16_bytes() {
+    // The accounted size of a message in flight depends on this.
+    assert_eq!(size_of::<QueueEntry>(), 16);
 }
 
 #[test]
-fn equal_times_pop_in_the_order_pushed() {
-    // One chunk, then several: sorted in the first case, taken whole in the second.
+fn equal_times_pop_in_fifo_order() {
+    // A single chunk is sorted, whereas several chunks with equal times are moved as a whole.
     for count in [2, CHUNK_LEN, CHUNK_LEN + 1, 1000] {
-        let mut pair = Pair::default();
-        (0..count).for_each(|_| pair.push(5_000_000));
-        pair.push(4_999_999);
-        pair.drain();
+        let mut queue = CheckedQueue::default();
+        (0..count).for_each(|_| queue.push(5_000_000));
+        queue.push(4_999_999);
+        queue.drain();
     }
 }
 
 #[test]
-fn ties_within_a_crowd_pop_in_the_order_pushed() {
-    // Dealt out several times before it is sorted.
-    let (mut pair, mut random) = (Pair::default(), ChaCha8Rng::seed_from_u64(1));
-    (0..5000).for_each(|_| pair.push(1_000_000 + draw(&mut random) % 40));
-    pair.drain();
+fn ties_stay_in_fifo_order_after_cascading() {
+    // The entries are cascaded several times before they are sorted.
+    let (mut queue, mut random) = (CheckedQueue::default(), ChaCha8Rng::seed_from_u64(1));
+    (0..5000).for_each(|_| queue.push(1_000_000 + draw(&mut random) % 40));
+    queue.drain();
 }
 
 #[test]
-fn the_first_and_the_last_times_work() {
+fn handles_minimum_and_maximum_times() {
     // The wheel covers all 64 bits, and the end of its last slot must not overflow.
-    let mut pair = Pair::default();
+    let mut queue = CheckedQueue::default();
     for at in [
         u64::MAX,
         0,
@@ -91,57 +92,57 @@ fn the_first_and_the_last_times_work() {
         u64::MAX,
         0,
     ] {
-        (0..40).for_each(|_| pair.push(at));
+        (0..40).for_each(|_| queue.push(at));
     }
-    while pair.pop() != Some(u64::MAX) {}
-    // At the end of time, too, what is pushed now comes last.
-    (0..100).for_each(|_| pair.push(u64::MAX));
-    pair.drain();
+    while queue.pop() != Some(u64::MAX) {}
+    // FIFO order also holds at the maximum time.
+    (0..100).for_each(|_| queue.push(u64::MAX));
+    queue.drain();
 }
 
 #[test]
 fn ping_pong_never_touches_the_wheel() {
-    // Else it would cost three times as much.
-    let mut pair = Pair::default();
-    pair.push(1_000_000);
-    pair.push(1_000_000);
+    // Using the wheel would be three times as expensive.
+    let mut queue = CheckedQueue::default();
+    queue.push(1_000_000);
+    queue.push(1_000_000);
     for _ in 0..1000 {
-        let now = pair.pop().expect("two are pending");
-        pair.push(now + 1_000_000);
+        let now = queue.pop().expect("two entries should be pending");
+        queue.push(now + 1_000_000);
     }
-    assert!(pair.queue.wheel.entries.is_empty());
+    assert!(queue.queue.wheel.entries.is_empty());
 }
 
 #[test]
-fn pushed_at_the_time_just_popped_goes_behind_its_equals() {
-    // A message without delay must not overtake what is due at the same time.
-    let mut pair = Pair::default();
-    (0..200).for_each(|_| pair.push(77_000));
-    (0..200).for_each(|_| pair.push(77_001));
+fn push_at_current_time_goes_after_pending_ties() {
+    // A message with zero delay must not be reordered before other events at the same time.
+    let mut queue = CheckedQueue::default();
+    (0..200).for_each(|_| queue.push(77_000));
+    (0..200).for_each(|_| queue.push(77_001));
     for _ in 0..1000 {
-        let now = pair.pop().expect("pops and pushes alternate");
-        pair.push(now);
+        let now = queue.pop().expect("pops and pushes alternate");
+        queue.push(now);
     }
-    pair.drain();
+    queue.drain();
 }
 
 #[test]
-fn a_push_before_the_time_last_popped_is_refused() {
-    // Time would run backwards. At the time last popped it is still allowed.
-    let mut queue = Queue::new();
-    queue.push(Entry {
+fn push_in_the_past_panics() {
+    // Pushing at the last popped time is allowed, but an earlier time would make the clock run backward.
+    let mut queue = EventQueue::new();
+    queue.push(QueueEntry {
         at: 9,
         node: 0,
         handle: 0,
     });
     queue.pop();
-    queue.push(Entry {
+    queue.push(QueueEntry {
         at: 9,
         node: 0,
         handle: 0,
     });
     let late = std::panic::catch_unwind(move || {
-        queue.push(Entry {
+        queue.push(QueueEntry {
             at: 8,
             node: 0,
             handle: 0,
@@ -151,108 +152,109 @@ fn a_push_before_the_time_last_popped_is_refused() {
 }
 
 #[test]
-fn an_ascending_run_goes_to_the_wheel_after_one_chunk() {
-    // Each entry could be the last of `bottom`, but inserts among many would then be dear.
-    let mut pair = Pair::default();
-    (0..1000).for_each(|at| pair.push(at));
-    assert_eq!(pair.queue.bottom.len(), CHUNK_LEN);
-    pair.drain();
+fn ascending_pushes_use_the_wheel_after_one_chunk() {
+    // Each entry could be appended to `bottom`, but later inserts into a long `bottom` would be expensive.
+    let mut queue = CheckedQueue::default();
+    (0..1000).for_each(|at| queue.push(at));
+    assert_eq!(queue.queue.bottom.len(), CHUNK_LEN);
+    queue.drain();
 }
 
 #[test]
-fn bottom_gives_its_far_part_back_when_inserts_grow_dear() {
-    // A lone far timer draws the horizon out to itself, so all that follows starts as inserts into `bottom`.
-    let (mut pair, mut random) = (Pair::default(), ChaCha8Rng::seed_from_u64(2));
-    pair.push(1 << 40);
+fn bottom_spills_when_inserts_get_expensive() {
+    // A single distant timer pushes the horizon far out, so all later pushes start as inserts into `bottom`.
+    let (mut queue, mut random) = (CheckedQueue::default(), ChaCha8Rng::seed_from_u64(2));
+    queue.push(1 << 40);
     for _ in 0..10_000 {
-        pair.push((draw(&mut random) % 1000) << 20);
+        queue.push((draw(&mut random) % 1000) << 20);
     }
-    assert!(pair.queue.bottom.len() < 4 * SHIFT_MAX);
-    pair.drain();
+    assert!(queue.queue.bottom.len() < 4 * SHIFT_MAX);
+    queue.drain();
 }
 
 #[test]
-fn the_wheel_folds_when_the_horizon_falls_below_what_next_at_laid_open() {
-    // `next_at` moves the horizon far ahead of the time last popped, with entries left on low levels behind it.
-    // What is then pushed before them spills; the wheel must not take the old low levels for the earliest.
-    let (mut pair, mut random) = (Pair::default(), ChaCha8Rng::seed_from_u64(3));
-    pair.push(5);
+fn lowering_the_horizon_after_next_at_preserves_order() {
+    // `next_at` moves the horizon far past the last popped time and leaves entries on the low levels. Pushing earlier
+    // entries then causes a spill, after which the old low levels no longer hold the earliest entries.
+    let (mut queue, mut random) = (CheckedQueue::default(), ChaCha8Rng::seed_from_u64(3));
+    queue.push(5);
     for _ in 0..500 {
-        pair.push(0x12_0000 + draw(&mut random) % 0x4000);
+        queue.push(0x12_0000 + draw(&mut random) % 0x4000);
     }
-    assert_eq!(pair.pop(), Some(5));
-    pair.next_at();
+    assert_eq!(queue.pop(), Some(5));
+    queue.next_at();
     for round in 0..20 {
         for _ in 0..100 {
-            pair.push(6 + round + draw(&mut random) % 0x11_0000);
+            queue.push(6 + round + draw(&mut random) % 0x11_0000);
         }
-        pair.next_at();
+        queue.next_at();
     }
-    pair.drain();
+    queue.drain();
 }
 
 #[test]
-fn the_steady_state_allocates_nothing() {
-    // Everything allocated is a chunk, of one size for ever, or the ring of `bottom`.
-    let (mut pair, mut random) = (Queue::new(), ChaCha8Rng::seed_from_u64(4));
-    let mut turn = |queue: &mut Queue, count: u32| {
+fn steady_state_does_not_allocate() {
+    // The only allocations are the fixed-size chunks and the ring buffer of `bottom`.
+    let (mut pair, mut random) = (EventQueue::new(), ChaCha8Rng::seed_from_u64(4));
+    let mut run_rounds = |queue: &mut EventQueue, count: u32| {
         for handle in 0..count {
             let now = if handle < 3000 && queue.len() < 3000 {
                 0
             } else {
-                queue.pop().expect("3000 are pending").at
+                queue.pop().expect("3000 entries should be pending").at
             };
-            queue.push(Entry {
+            queue.push(QueueEntry {
                 at: now + draw(&mut random) % 10_000_000,
                 node: 0,
                 handle,
             });
         }
     };
-    turn(&mut pair, 100_000);
-    let held = |queue: &Queue| {
+    run_rounds(&mut pair, 100_000);
+    let allocated = |queue: &EventQueue| {
         let wheel = &queue.wheel;
         assert_eq!(wheel.entries.len(), wheel.links.len() * CHUNK_LEN);
-        let room = wheel.entries.capacity() + wheel.links.capacity();
-        (wheel.links.len(), room + queue.bottom.capacity())
+        let capacity = wheel.entries.capacity() + wheel.links.capacity();
+        (wheel.links.len(), capacity + queue.bottom.capacity())
     };
-    let before = held(&pair);
-    turn(&mut pair, 300_000);
-    assert_eq!(held(&pair), before);
-    // At most one chunk a slot is not full: with 3000 entries spread over some twenty slots, 150 would be plenty.
+    let before = allocated(&pair);
+    run_rounds(&mut pair, 300_000);
+    assert_eq!(allocated(&pair), before);
+    // At most one chunk per slot is partially filled, so 3000 entries in about twenty slots need fewer than 150
+    // chunks.
     assert!(before.0 < 200, "{before:?}");
 }
 
 #[derive(Clone, Copy, Debug)]
 enum Step {
-    /// So many pushes, each the time last popped plus a delay.
+    /// Pushes this many entries, each at the last popped time plus a delay.
     Push(u64),
     Pop(u64),
     NextAt,
-    /// So many times a pop, and a push a delay later.
+    /// Performs this many hold operations, each a pop followed by a push at a later time.
     Hold(u64),
 }
 
-/// How delays are made of random bits.
+/// A distribution of delays, computed from random bits.
 #[derive(Clone, Copy, Debug)]
-enum Law {
+enum DelayDistribution {
     Below(u64),
-    /// Any number of bits, alike.
+    /// Delays with a uniformly distributed bit length.
     Wide,
-    /// A few values far apart.
+    /// A few widely spaced values.
     Ties,
-    /// Mostly at once, seldom very late.
+    /// Mostly short delays with rare very long ones.
     NearAndFar,
 }
 
-impl Law {
+impl DelayDistribution {
     fn delay(self, random: u64) -> u64 {
         match self {
-            Law::Below(limit) => random % limit,
-            Law::Wide => (random << 20) >> (random % 64),
-            Law::Ties => (random % 3) << (random % 2 * 17),
-            Law::NearAndFar if random.is_multiple_of(50) => random % (1 << 40),
-            Law::NearAndFar => random % 64,
+            DelayDistribution::Below(limit) => random % limit,
+            DelayDistribution::Wide => (random << 20) >> (random % 64),
+            DelayDistribution::Ties => (random % 3) << (random % 2 * 17),
+            DelayDistribution::NearAndFar if random.is_multiple_of(50) => random % (1 << 40),
+            DelayDistribution::NearAndFar => random % 64,
         }
     }
 }
@@ -269,41 +271,41 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step, 1..40)
 }
 
-fn law() -> impl Strategy<Value = Law> {
+fn distribution() -> impl Strategy<Value = DelayDistribution> {
     prop_oneof![
-        (0..48u32).prop_map(|bits| Law::Below(1 << bits)),
-        Just(Law::Wide),
-        Just(Law::Ties),
-        Just(Law::NearAndFar),
+        (0..48u32).prop_map(|bits| DelayDistribution::Below(1 << bits)),
+        Just(DelayDistribution::Wide),
+        Just(DelayDistribution::Ties),
+        Just(DelayDistribution::NearAndFar),
     ]
 }
 
 proptest! {
     #[test]
-    fn behaves_like_a_map_ordered_by_time_and_push(
+    fn matches_reference_model(
         start in prop_oneof![Just(0), any::<u64>(), Just(u64::MAX - 1000)],
         steps in steps(),
-        laws in prop::collection::vec(law(), 1..4),
+        distributions in prop::collection::vec(distribution(), 1..4),
         seed in any::<u64>(),
     ) {
-        let (mut pair, mut now) = (Pair::default(), start);
+        let (mut queue, mut now) = (CheckedQueue::default(), start);
         let mut random = ChaCha8Rng::seed_from_u64(seed);
         if start > 0 {
-            pair.push(start);
-            pair.pop();
+            queue.push(start);
+            queue.pop();
         }
-        for (step, law) in steps.into_iter().zip(laws.into_iter().cycle()) {
-            let mut push = |pair: &mut Pair, now: u64| pair.push(now.saturating_add(law.delay(draw(&mut random))));
+        for (step, law) in steps.into_iter().zip(distributions.into_iter().cycle()) {
+            let mut push = |queue: &mut CheckedQueue, now: u64| queue.push(now.saturating_add(law.delay(draw(&mut random))));
             match step {
-                Step::Push(count) => (0..count).for_each(|_| push(&mut pair, now)),
-                Step::Pop(count) => (0..count).for_each(|_| now = pair.pop().unwrap_or(now)),
-                Step::NextAt => pair.next_at(),
+                Step::Push(count) => (0..count).for_each(|_| push(&mut queue, now)),
+                Step::Pop(count) => (0..count).for_each(|_| now = queue.pop().unwrap_or(now)),
+                Step::NextAt => queue.next_at(),
                 Step::Hold(count) => for _ in 0..count {
-                    now = pair.pop().unwrap_or(now);
-                    push(&mut pair, now);
+                    now = queue.pop().unwrap_or(now);
+                    push(&mut queue, now);
                 },
             }
         }
-        pair.drain();
+        queue.drain();
     }
 }

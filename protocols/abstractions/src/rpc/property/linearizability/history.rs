@@ -1,4 +1,4 @@
-//! Histories: the calls on one object, as their clients saw them (Herlihy and Wing 1990).
+//! Histories: the invocations and responses of the operations on one object (Herlihy and Wing 1990).
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
@@ -6,16 +6,17 @@ use alloc::vec::Vec;
 
 use crate::rpc::service::Service;
 
-/// A call as its client saw it. Times are numbers of events.
+/// A call as observed by its client. All times are logical event numbers.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Operation<S: Service> {
-    /// What was asked.
+    /// The request that the client sent.
     pub request: S::Request,
-    /// When it began.
+    /// The invocation time.
     pub begun: u64,
-    /// How it ended.
+    /// The response, if one is known.
     pub response: Response<S::Reply>,
-    /// When it probably took effect (its linearization point). The search tries this time first; no verdict depends on it.
+    /// A hint for the linearization point, or [`Self::NO_GUESS`]. The search tries this time first. The hint affects
+    /// only the speed of the search, not whether the history is linearizable.
     pub guess: u64,
 }
 
@@ -24,52 +25,54 @@ pub struct Operation<S: Service> {
 pub enum Response<R> {
     /// The call returned this reply at this time.
     Returned(u64, R),
-    /// No response is known: the call took effect at any time after it began, or not at all.
+    /// No response is known. The call may take effect at any time after its invocation, or not at all.
     Pending,
     /// The call is known not to have taken effect.
     NotExecuted,
 }
 
 impl<S: Service> Operation<S> {
-    /// There is no guess.
+    /// The value for an operation that has no linearization point hint.
     pub const NO_GUESS: u64 = u64::MAX;
 }
 
-/// Pending operations with the same request that began before the history. One is as good as another, so they are only counted.
+/// Pending operations that have the same request and were invoked before the history. They are interchangeable, so only
+/// their number is stored.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct PendingCount<Q> {
     pub(super) request: Q,
     pub(super) count: u32,
 }
 
-/// A history for which a linearization is sought.
+/// A history in the form that the search uses, split into completed and pending operations.
 pub(super) struct History<'a, S: Service> {
-    /// The operations that returned, in the order of their beginnings.
+    /// The completed operations, in invocation order.
     pub(super) returned: Vec<Returned<'a, S>>,
-    /// The pending ones, by their requests.
+    /// The pending operations, grouped by request.
     pub(super) pending: Vec<PendingGroup<'a, S::Request>>,
-    /// How many pending ones there are in all groups.
+    /// The total number of pending operations in all groups.
     pub(super) pending_count: u32,
 }
 
-/// An operation that returned.
+/// A completed operation with its response.
 pub(super) struct Returned<'a, S: Service> {
     pub(super) operation: &'a Operation<S>,
     pub(super) ended: u64,
     pub(super) reply: &'a S::Reply,
 }
 
-/// The pending operations with one request. The search takes the one that began first: it can stand wherever another one can.
+/// The pending operations that have the same request. The search uses them in invocation order, because an earlier one
+/// can be linearized wherever a later one can.
 pub(super) struct PendingGroup<'a, Q> {
     pub(super) request: &'a Q,
-    /// When they began; those from before the history at 0.
+    /// The invocation times, in ascending order. Operations from before the history have time 0.
     begun: Vec<u64>,
     guesses: Vec<u64>,
 }
 
 impl<'a, S: Service> History<'a, S> {
-    /// The history of `operations`, which are in the order of their beginnings, up to the time `until`. The `earlier` ones are
-    /// pending since before.
+    /// Builds the prefix of a history up to time `until`. The `operations` must be in invocation order. `earlier` lists
+    /// the pending operations from before the history.
     pub(super) fn new(
         earlier: &'a [PendingCount<S::Request>],
         operations: &'a [Operation<S>],
@@ -94,8 +97,8 @@ impl<'a, S: Service> History<'a, S> {
                     ended: *ended,
                     reply,
                 }),
-                // A pending read changes nothing, and nobody has seen its reply.
-                _ if S::reads(&operation.request) => (),
+                // A pending read has no effect and no observed reply, so it can be dropped.
+                _ if S::is_read_only(&operation.request) => (),
                 _ => {
                     let place = *places.entry(&operation.request).or_insert(pending.len());
                     if place == pending.len() {
@@ -122,7 +125,7 @@ impl<'a, S: Service> History<'a, S> {
 }
 
 impl<Q: Clone> PendingGroup<'_, Q> {
-    /// The same for a later history: all of them began before it.
+    /// Summarizes the group for a later history, which starts after all of these invocations.
     pub(super) fn count(&self) -> PendingCount<Q> {
         PendingCount {
             request: self.request.clone(),
@@ -130,12 +133,12 @@ impl<Q: Clone> PendingGroup<'_, Q> {
         }
     }
 
-    /// When the next one began, if the search has used so many; `None` if there is none.
+    /// Returns the invocation time of the next operation after the first `used` ones, or `None` if none remains.
     pub(super) fn begun(&self, used: u32) -> Option<u64> {
         self.begun.get(used as usize).copied()
     }
 
-    /// When the next one after a time probably took effect.
+    /// Returns the first linearization point hint later than `after`, or `u64::MAX` if there is none.
     pub(super) fn guess(&self, after: u64) -> u64 {
         let next = self.guesses.partition_point(|guess| *guess <= after);
         self.guesses.get(next).copied().unwrap_or(u64::MAX)

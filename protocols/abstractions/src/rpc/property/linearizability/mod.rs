@@ -1,18 +1,7 @@
-//! Linearizability: each call seems to take effect at one instant between its beginning and its end (Herlihy and Wing 1990).
-//!
-//! Judged are the answers that clients were given, and nothing that servers say. A call that was refused or failed has not
-//! happened. One whose outcome is not known, that has not ended, or whose client has crashed, has happened at any time
-//! after it began, or not at all. What a failed client has asked for is what servers say they have carried out for it.
-//!
-//! Objects are judged apart ([`Service::object`]): a history is linearizable if the history of each object is (locality).
-//! Whenever no call on an object is under way, the states that it may be in are found, and the history is forgotten; if
-//! that takes too long it is kept, and judged in the end. The search may take [`STEPS`] steps and [`STEPS_PER_CALL`]
-//! for every call; after that the finding is that nobody knows.
-//!
-//! Replies must depend on nothing but the requests before: calls that are [timed](Service::is_timed) are not judged.
+//! The linearizability property of remote calls, and a checker for recorded histories.
 
+mod check;
 mod history;
-mod judge;
 mod search;
 
 use alloc::collections::BTreeMap;
@@ -20,60 +9,82 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use sim_core::kernel::property::{End, Fact, Finding, Moment, Property, Violation};
-use sim_core::kernel::summary::{counted, summary};
+use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
+use sim_core::kernel::summary::{pluralize, summary};
 
-use super::observer::{Observation, Observer, Occurrence};
-use crate::rpc::port::{Executed, Key, Outcome, Rpc};
+use super::observer::{Observer, Occurrence, RpcObservation};
+use crate::rpc::port::{CallOutcome, Executed, IdempotencyKey, Rpc};
 use crate::rpc::service::Service;
-use judge::Start;
+use check::Start;
 use search::Steps;
 
+pub use check::{Unexplained, Verdict, check, check_within};
 pub use history::{Operation, Response};
-pub use judge::{Unexplained, Verdict, judge, judge_within};
 
-/// So many steps may be taken in all to find an order of the calls …
+/// The base step budget of the linearizability search.
 pub const STEPS: u64 = 2_000_000;
-/// … and so many more for every call.
+/// The additional step budget per call.
 pub const STEPS_PER_CALL: u64 = 8;
-/// If histories grow longer than this because they cannot be settled, nobody knows either.
+/// The maximum total length of the retained histories. Beyond it, the result is inconclusive.
 const KEPT_MAX: usize = 1 << 18;
-/// So many answers that could have been given are named.
+/// The maximum number of legal replies that a violation message lists.
 const NAMED_MAX: usize = 4;
 
-/// The checker.
+/// A checker for linearizability: each call appears to take effect at a single instant between its invocation and its
+/// response (Herlihy and Wing 1990).
+///
+/// The history consists of the outcomes that clients report:
+///
+/// * A successful call took effect and returned its reply.
+/// * A call that was rejected or failed did not take effect.
+/// * A call is *pending* if its outcome is unknown, it has not ended, or its client crashed. It may take effect at any
+///   time after its invocation, or not at all.
+///
+/// Reports from servers serve only as search hints, with one exception. A Byzantine or excluded client is ignored, so
+/// each write that a server executes for it is added to the history as a pending call.
+///
+/// Each object ([`Service::object_id`]) is checked separately, because a history is linearizable if the history of each
+/// object is (locality). Whenever an object has no calls in flight, the checker compacts its history into the set of
+/// possible final states. If that is too expensive, the checker keeps the history and checks it later, at the latest
+/// when the run ends.
+///
+/// The search has a budget of [`STEPS`] steps plus [`STEPS_PER_CALL`] per call. If it exhausts the budget, the result
+/// is inconclusive.
+///
+/// Replies must depend only on the preceding requests, so [time-dependent](Service::is_time_dependent) calls are not
+/// checked.
 #[derive(Clone, Debug, Hash)]
 pub struct Linearizability<S: Service> {
     observer: Observer,
     objects: BTreeMap<u64, Object<S>>,
-    /// Where to find the calls that have not been answered, of those that are kept: their object and their place.
-    unanswered: BTreeMap<Key, (u64, usize)>,
-    /// Events so far.
+    /// The object ID and history index of each retained call that has no definite outcome.
+    unanswered: BTreeMap<IdempotencyKey, (u64, usize)>,
+    /// A logical clock that counts observations.
     clock: u64,
     steps: Steps,
     calls: u64,
-    /// How many calls are kept in all histories.
+    /// The total number of calls in the retained histories.
     kept: usize,
     gave_up: bool,
 }
 
-/// An object, and its history since the last time that its state was known.
+/// An object and its history since the last compaction.
 #[derive(Clone, Debug, Hash)]
 struct Object<S: Service> {
     start: Start<S>,
     history: Vec<Operation<S>>,
-    /// What else there is to know of each operation of the history.
+    /// The metadata of each operation, at the same index as in `history`.
     calls: Vec<Call>,
     under_way: usize,
-    /// Shorter histories are not settled: the last attempt took too many steps.
+    /// The minimum history length for the next compaction. A failed compaction sets it to twice the current length.
     worth: usize,
 }
 
 #[derive(Clone, Copy, Debug, Hash)]
 struct Call {
-    key: Key,
+    key: IdempotencyKey,
     under_way: bool,
-    /// When it began or, once it has ended, when that was.
+    /// The time at which the call ended, or at which it started if it has not ended.
     last: Moment,
 }
 
@@ -84,7 +95,7 @@ impl<S: Service> Default for Linearizability<S> {
 }
 
 impl<S: Service> Linearizability<S> {
-    /// For any number of processes.
+    /// Creates a checker for any number of processes.
     #[must_use]
     pub const fn new() -> Self {
         Linearizability {
@@ -99,15 +110,16 @@ impl<S: Service> Linearizability<S> {
         }
     }
 
-    /// A call that is not known yet: it is under way, or has happened or not.
-    fn add(&mut self, moment: Moment, key: Key, request: &S::Request, under_way: bool) {
-        if self.unanswered.contains_key(&key) || S::is_timed(request) {
+    /// Adds a call to the history of its object as a pending operation, unless it is already there or is
+    /// time-dependent.
+    fn add(&mut self, moment: Moment, key: IdempotencyKey, request: &S::Request, under_way: bool) {
+        if self.unanswered.contains_key(&key) || S::is_time_dependent(request) {
             return;
         }
         self.steps.left += STEPS_PER_CALL;
         self.calls += 1;
         self.kept += 1;
-        let number = S::object(request);
+        let number = S::object_id(request);
         let object = self.objects.entry(number).or_insert_with(Object::new);
         self.unanswered.insert(key, (number, object.calls.len()));
         object.under_way += usize::from(under_way);
@@ -127,13 +139,13 @@ impl<S: Service> Linearizability<S> {
     fn on_ended(
         &mut self,
         moment: Moment,
-        key: Key,
-        outcome: &Outcome<S::Reply>,
+        key: IdempotencyKey,
+        outcome: &CallOutcome<S::Reply>,
     ) -> Result<(), Violation> {
         let response = match outcome {
-            Outcome::Success(reply) => Response::Returned(self.clock, reply.clone()),
-            Outcome::Refused | Outcome::Failed(_) => Response::NotExecuted,
-            Outcome::Unknown | Outcome::Expired => Response::Pending,
+            CallOutcome::Success(reply) => Response::Returned(self.clock, reply.clone()),
+            CallOutcome::Refused | CallOutcome::Failed(_) => Response::NotExecuted,
+            CallOutcome::Unknown | CallOutcome::Expired => Response::Pending,
         };
         let Some((number, place)) = self.unanswered.get(&key).copied() else {
             return Ok(());
@@ -141,7 +153,10 @@ impl<S: Service> Linearizability<S> {
         if response != Response::Pending {
             self.unanswered.remove(&key);
         }
-        let object = self.objects.get_mut(&number).expect("it has this call");
+        let object = self
+            .objects
+            .get_mut(&number)
+            .expect("the object of a retained call should exist");
         let call = &mut object.calls[place];
         if !core::mem::replace(&mut call.under_way, false) {
             return Ok(());
@@ -155,17 +170,24 @@ impl<S: Service> Linearizability<S> {
     fn on_executed(&mut self, moment: Moment, executed: &Executed<S::Request, S::Reply>) {
         let Executed { key, request, .. } = executed;
         if let Some((number, place)) = self.unanswered.get(key).copied() {
-            let object = self.objects.get_mut(&number).expect("it has this call");
+            let object = self
+                .objects
+                .get_mut(&number)
+                .expect("the object of a retained call should exist");
             let operation = &mut object.history[place];
             operation.guess = operation.guess.min(self.clock);
-        } else if self.observer.failures.has_failed(key.client) && !S::reads(request) {
+        } else if self.observer.failures.is_untrusted(key.client) && !S::is_read_only(request) {
             self.add(moment, *key, request, false);
         }
     }
 
-    /// If no call on this object is under way, forgets its history as soon as the states are found in which it may end.
+    /// Tries to replace the object's history with its possible final states, provided that no call on the object is in
+    /// flight.
     fn settle(&mut self, number: u64) -> Result<(), Violation> {
-        let object = self.objects.get_mut(&number).expect("a call was on it");
+        let object = self
+            .objects
+            .get_mut(&number)
+            .expect("the object of an ended call should exist");
         if object.under_way > 0 || object.history.len() < object.worth {
             return Ok(());
         }
@@ -185,40 +207,44 @@ impl<S: Service> Linearizability<S> {
         Ok(())
     }
 
-    fn undecided(&self) -> Finding {
-        Finding::Pending(format!(
-            "undecided after {} of search through {}",
-            counted(self.steps.taken, "step"),
-            counted(self.calls, "call")
+    fn undecided(&self) -> CheckResult {
+        CheckResult::Pending(format!(
+            "inconclusive after {} of search through {}",
+            pluralize(self.steps.taken, "step"),
+            pluralize(self.calls, "call")
         ))
     }
 }
 
 impl<S: Service> Property<Rpc<S>> for Linearizability<S> {
-    fn see(&mut self, moment: Moment, fact: &Fact<'_, Rpc<S>>) -> Result<(), Violation> {
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
         if self.gave_up {
             return Ok(());
         }
         self.clock += 1;
         match self.observer.see(moment, fact) {
-            Some(Observation::Begun { key, request, .. }) => self.add(moment, key, request, true),
-            Some(Observation::Ended { key, outcome, .. }) => self.on_ended(moment, key, outcome)?,
-            Some(Observation::Executed {
+            Some(RpcObservation::Begun { key, request, .. }) => {
+                self.add(moment, key, request, true)
+            }
+            Some(RpcObservation::Ended { key, outcome, .. }) => {
+                self.on_ended(moment, key, outcome)?
+            }
+            Some(RpcObservation::Executed {
                 executed,
                 occurrence: Occurrence::New | Occurrence::Rewound,
                 ..
             }) => self.on_executed(moment, executed),
-            // Nothing more is heard of the calls of this client.
-            Some(Observation::Crashed(client) | Observation::Failed(client)) => {
+            // The client will never report an outcome for its pending calls.
+            Some(RpcObservation::Crashed(client) | RpcObservation::Failed(client)) => {
                 let calls = self.unanswered.keys().copied();
-                let calls: Vec<Key> = calls.filter(|key| key.client == client).collect();
+                let calls: Vec<IdempotencyKey> = calls.filter(|key| key.client == client).collect();
                 for key in calls {
-                    self.on_ended(moment, key, &Outcome::Unknown)?;
+                    self.on_ended(moment, key, &CallOutcome::Unknown)?;
                 }
             }
             _ => (),
         }
-        // Nobody will know: nothing needs to be kept.
+        // The result will be inconclusive, so free the histories.
         if self.steps.left == 0 || self.kept > KEPT_MAX {
             self.gave_up = true;
             self.objects.clear();
@@ -227,10 +253,10 @@ impl<S: Service> Property<Rpc<S>> for Linearizability<S> {
         Ok(())
     }
 
-    fn finish(&mut self, _: &End) -> Finding {
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
         let (mut violation, mut decided) = (None::<Violation>, !self.gave_up);
         for object in self.objects.values() {
-            match object.start.judge(&object.history, &mut self.steps) {
+            match object.start.check(&object.history, &mut self.steps) {
                 Verdict::Linearizable => (),
                 Verdict::Undecided => decided = false,
                 Verdict::Unexplained(unexplained) => {
@@ -245,13 +271,13 @@ impl<S: Service> Property<Rpc<S>> for Linearizability<S> {
             }
         }
         match violation {
-            Some(violation) => Finding::Violated(violation),
+            Some(violation) => CheckResult::Violated(violation),
             None if !decided => self.undecided(),
-            None if self.calls == 0 => Finding::NotExercised,
-            None => Finding::Held(format!(
+            None if self.calls == 0 => CheckResult::NotExercised,
+            None => CheckResult::Held(format!(
                 "{}, {}",
-                counted(self.calls, "call"),
-                counted(self.steps.taken, "step")
+                pluralize(self.calls, "call"),
+                pluralize(self.steps.taken, "step")
             )),
         }
     }
@@ -286,14 +312,14 @@ impl<S: Service> Object<S> {
         };
         let why = match allowed {
             None => "which no order of the calls explains".into(),
-            Some(allowed) => format!("but all that was answered before allows {allowed}"),
+            Some(allowed) => format!("but the earlier responses allow only {allowed}"),
         };
         let (node, request) = (key.client.0, summary(&operation.request));
-        let what = format!("node {node} was answered {answered} to {key} {request}, {why}");
+        let what = format!("node {node} received {answered} for {key} {request}, {why}");
         Violation::new(last, &[key.client], what)
     }
 
-    /// How many things are remembered.
+    /// Returns the number of stored entries, as a measure of memory use.
     #[cfg(test)]
     fn entries(&self) -> usize {
         self.start.possible.len() + self.start.pending.len() + self.history.len()
@@ -308,13 +334,13 @@ mod tests {
     use super::*;
     use crate::rpc::CounterReply::Is;
     use crate::rpc::CounterRequest::{Add, Read};
-    use crate::rpc::{Counter, Fenced, FencedReply, FencedRequest};
+    use crate::rpc::{Counter, FencedRegister, FencedReply, FencedRequest};
 
     fn harness() -> Harness<Linearizability<Counter>> {
         Harness::new(Linearizability::new())
     }
 
-    /// The server answers what it knows, and knows too little.
+    /// The read goes to a server that has not applied the write.
     #[test]
     fn a_stale_read_is_caught() {
         let mut panel = panel::<Counter>();
@@ -333,17 +359,17 @@ mod tests {
         let add = harness.begin(0, Add(1));
         harness.succeed(add, Is(1));
         let (add, read) = (harness.begin(0, Add(2)), harness.begin(1, Read));
-        harness.end_as(add, Outcome::Unknown);
+        harness.end_as(add, CallOutcome::Unknown);
         assert_eq!(
-            harness.ended(read, Outcome::Success(Is(2))),
+            harness.ended(read, CallOutcome::Success(Is(2))),
             Err(
-                "node 1 was answered 2 to #1.1 Read, but all that was answered before allows 1 or 3"
+                "node 1 received 2 for #1.1 Read, but the earlier responses allow only 1 or 3"
                     .into()
             )
         );
     }
 
-    /// The two reads contradict each other, whatever the addition did.
+    /// A read of 0 after a read of 1 is illegal, regardless of when the pending addition takes effect.
     #[test]
     fn names_the_first_call_that_cannot_be_explained() {
         let mut harness = harness();
@@ -352,15 +378,15 @@ mod tests {
             let read = harness.begin(client, Read);
             harness.succeed(read, Is(value));
         }
-        let Finding::Violated(violation) = harness.finish() else {
-            panic!("one, then none");
+        let CheckResult::Violated(violation) = harness.finish() else {
+            panic!("reading 1 and then 0 should be a violation");
         };
         assert_eq!(
-            violation.what,
-            "node 1 was answered 0 to #1.2 Read, but all that was answered before allows 1"
+            violation.message,
+            "node 1 received 0 for #1.2 Read, but the earlier responses allow only 1"
         );
         assert_eq!(violation.nodes, [NodeId(1)]);
-        assert!(harness.ended(slow, Outcome::Success(Is(1))).is_err());
+        assert!(harness.ended(slow, CallOutcome::Success(Is(1))).is_err());
     }
 
     #[test]
@@ -369,17 +395,21 @@ mod tests {
             let mut harness = harness();
             let call = harness.begin(0, Add(1));
             if crash {
-                harness.fact(&Fact::Crashed(NodeId(0))).unwrap();
+                harness.fact(&Observation::Crashed(NodeId(0))).unwrap();
             } else {
-                harness.end_as(call, Outcome::Unknown);
+                harness.end_as(call, CallOutcome::Unknown);
             }
             for value in [0, 0, 1, 1] {
                 let read = harness.begin(1, Read);
                 harness.succeed(read, Is(value));
             }
-            assert_eq!(harness.checker.objects[&0].entries(), 1, "it has happened");
+            assert_eq!(
+                harness.checker.objects[&0].entries(),
+                1,
+                "the pending call has taken effect and should be discarded"
+            );
             let read = harness.begin(1, Read);
-            assert!(harness.ended(read, Outcome::Success(Is(0))).is_err());
+            assert!(harness.ended(read, CallOutcome::Success(Is(0))).is_err());
         }
     }
 
@@ -387,15 +417,15 @@ mod tests {
     fn what_was_refused_has_not_happened() {
         let mut harness = harness();
         let (refused, read) = (harness.begin(0, Add(1)), harness.begin(1, Read));
-        harness.end_as(refused, Outcome::Refused);
-        assert!(harness.ended(read, Outcome::Success(Is(1))).is_err());
+        harness.end_as(refused, CallOutcome::Refused);
+        assert!(harness.ended(read, CallOutcome::Success(Is(1))).is_err());
     }
 
-    /// Only what a server says it did for a client that failed has happened, or not.
+    /// For a Byzantine client, the history contains the request that the server executed, as a pending call.
     #[test]
     fn failed_clients_are_not_heard_but_what_they_did_counts() {
         let mut harness = harness();
-        harness.fact(&Fact::Failed(NodeId(0))).unwrap();
+        harness.fact(&Observation::Byzantine(NodeId(0))).unwrap();
         let call = harness.begin(0, Add(1));
         harness.execute(2, call, Add(5), Is(5), Some(1));
         harness.succeed(call, Is(7));
@@ -403,12 +433,12 @@ mod tests {
             let read = harness.begin(1, Read);
             harness.succeed(read, Is(value));
         }
-        assert!(matches!(harness.finish(), Finding::Held(_)));
+        assert!(matches!(harness.finish(), CheckResult::Held(_)));
     }
 
     #[test]
     fn services_that_look_at_the_clock_are_not_judged() {
-        let mut panel = panel::<Fenced>();
+        let mut panel = panel::<FencedRegister>();
         let look = panel.begin(0, FencedRequest::Look);
         let reply = FencedReply::Is("never written".into());
         panel.execute(2, look, FencedRequest::Look, reply.clone(), None);
@@ -425,43 +455,47 @@ mod tests {
             entries + checker.unanswered.len() + checker.kept
         });
         assert!(most <= 12, "{most}");
-        let Finding::Held(what) = harness.finish() else {
-            panic!("all is well");
+        let CheckResult::Held(what) = harness.finish() else {
+            panic!("the history should be linearizable");
         };
         assert!(what.starts_with("999999 calls, "), "{what}");
     }
 
-    /// Half of the lost additions have happened, and nobody can tell which; but they all look alike.
+    /// Half of the additions with unknown outcomes took effect. They are identical, so the checker does not need to
+    /// determine which ones.
     #[test]
     fn lost_calls_that_look_alike_are_one_thing_to_remember() {
         for (rounds, settles) in [(200, true), (10_000, false)] {
             let (mut harness, mut sum) = (harness(), 0);
             for round in 0..rounds {
                 let lost = harness.begin(0, Add(1));
-                harness.end_as(lost, Outcome::Unknown);
+                harness.end_as(lost, CallOutcome::Unknown);
                 sum += 1 + round % 2;
                 let add = harness.begin(1, Add(1));
                 harness.succeed(add, Is(sum));
             }
             let entries = harness.checker.objects[&0].entries();
             assert_eq!(entries <= 4, settles, "{entries}");
-            assert!(matches!(harness.finish(), Finding::Held(_)));
+            assert!(matches!(harness.finish(), CheckResult::Held(_)));
         }
     }
 
-    /// Whether any of two hundred writes that differ has happened is more than can be found out.
+    /// The subsets of 200 pending writes with 50 different values are too many to search.
     #[test]
     fn says_so_if_it_cannot_decide() {
         let mut harness = harness();
         for by in 0..200 {
             let lost = harness.begin(0, Add(1 << (by % 50)));
-            harness.end_as(lost, Outcome::Unknown);
+            harness.end_as(lost, CallOutcome::Unknown);
         }
         let read = harness.begin(1, Read);
         harness.succeed(read, Is(-1));
-        let Finding::Pending(what) = harness.finish() else {
-            panic!("nobody can know");
+        let CheckResult::Pending(what) = harness.finish() else {
+            panic!("the result should be inconclusive");
         };
-        assert!(what.starts_with("undecided after 2001608 steps"), "{what}");
+        assert!(
+            what.starts_with("inconclusive after 2001608 steps"),
+            "{what}"
+        );
     }
 }

@@ -1,28 +1,30 @@
 //! The search for a linearization: the algorithm of Wing and Gong (1993) with the memoization of Lowe (2017).
 //!
 //! ```text
-//! search(H, s):                          the history H begins in the state s
-//!     if all operations of H are pending, there is a linearization
-//!     for each minimal operation o of H: no other one had returned before o was invoked
+//! search(H, s):                          H is the remaining history, s is the current state
+//!     if all operations of H are pending, return success
+//!     for each minimal operation o of H (no operation of H returned before o was invoked):
 //!         apply o to s, which gives s' and a reply
 //!         if that is the reply that o returned, and (H - o, s') is new: search(H - o, s')
 //! ```
 //!
-//! A state with the set of operations that have led to it is a *configuration*. What may follow does not depend on their
-//! order, so a configuration is explored once. The recursion is a path of levels, as histories are long.
+//! A *configuration* is a state together with the set of operations linearized so far. The rest of the search does not
+//! depend on the order of those operations, so each configuration is explored once. Histories are long, so the search
+//! uses an explicit stack instead of recursion.
 //!
-//! A read that gives its reply may come next whatever else follows, and so may a refusal: the search tries nothing in their place. That
-//! is not true of a write that happens to leave the state as it is, because it may be needed after another write.
+//! If a minimal operation is a read or a rejected request, and it produces its recorded reply, it is always safe to
+//! linearize it next. The search then tries no alternatives. This does not hold for a write that happens to leave the
+//! state unchanged, because that write may be needed after another one.
 //!
-//! A pending operation may have taken effect or not. It is applied only in front of an operation that returned, and only if it
-//! changes the state. Of two ways to one state the one with fewer pending operations allows all that the other does. If no
-//! order explains the next reply, there are many configurations that differ in pending operations alone, so the search looks
-//! first at those that are near: with one pending operation at most in front of each that returned, then two, then four, and
-//! then without a limit.
+//! A pending operation may or may not have taken effect. The search applies one only before a completed operation, and
+//! only if it changes the state. Of two paths to the same state, the one that uses a subset of the other's pending
+//! operations dominates. When no order produces the next reply, many configurations differ only in their pending
+//! operations. The search therefore uses iterative deepening: it allows at most one pending operation before each
+//! completed one, then two, then four, and finally any number.
 //!
-//! If there is no order at all, the sets of pending operations are often too many to try. So the search also solves a relaxed problem, in
-//! which a pending operation may take effect several times and only the total number of them is bounded. If that has no solution, the
-//! history has no linearization.
+//! If no linearization exists, there are often too many subsets of pending operations to try. The search therefore also
+//! solves a relaxed problem, in which a pending operation may take effect several times and only the total count is
+//! bounded. If the relaxed problem has no solution, the history is not linearizable.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
@@ -35,45 +37,46 @@ use sim_core::kernel::time::LocalTime;
 use super::history::History;
 use crate::rpc::service::Service;
 
-/// How many ways to a configuration are remembered that used different pending operations. To forget one costs only time.
+/// The maximum number of sets of pending operations to memoize per configuration. Omitting one costs time but does not
+/// affect correctness.
 const REMEMBERED: usize = 16;
 
-/// Estimated bytes for a memoized configuration or a level of the path, excluding its state.
+/// The estimated size in bytes of a memoized configuration or a stack level, excluding its state.
 const CONFIGURATION_BYTES: u64 = 384;
 
-/// A state that an object may be in, and how many pending operations of each group have led to it.
+/// A possible state of an object, with the number of pending operations from each group that were applied to reach it.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct PossibleState<S: Service> {
     pub(super) state: S::State,
     pub(super) used: Vec<u32>,
 }
 
-/// How far the search is to go.
+/// The stopping condition of the search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Goal {
-    /// To the first linearization.
+    /// Stop at the first linearization.
     One,
-    /// To all states in which linearizations end.
+    /// Find the final states of all linearizations.
     All,
 }
 
-/// What the search has found.
+/// The result of a search.
 #[derive(Clone, Debug, Hash)]
 pub(super) enum SearchResult<S: Service> {
-    /// There are linearizations, which end in these states.
+    /// The history is linearizable. The linearizations that were found end in these states.
     Explained(Vec<PossibleState<S>>),
-    /// There is none: no order explains all replies up to this time.
+    /// The history is not linearizable. The search did not get past the response at this time.
     Impossible(u64),
-    /// The steps were used up before the search was complete.
+    /// The search exhausted its step or memory budget.
     Undecided,
 }
 
-/// How many steps may be taken, and how many have been. A step is an operation that is tried in a configuration.
+/// The remaining and consumed budget of a search. One step tries one operation in one configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Steps {
     pub(super) left: u64,
     pub(super) taken: u64,
-    /// Estimated bytes that one search may retain.
+    /// The maximum estimated memory of one search, in bytes.
     pub(super) memory: u64,
 }
 
@@ -95,7 +98,7 @@ impl Steps {
         true
     }
 
-    /// Does something with at most so many of the steps.
+    /// Runs `work` with at most `limit` of the remaining steps, and deducts the steps that it takes.
     pub(super) fn up_to<T>(&mut self, most: u64, work: impl FnOnce(&mut Steps) -> T) -> T {
         let mut some = Steps {
             memory: self.memory,
@@ -108,85 +111,88 @@ impl Steps {
     }
 }
 
-/// How many pending operations of each group have been applied.
+/// The number of applied pending operations in each group.
 type Used = Rc<[u32]>;
 
-/// The search for linearizations of one history.
+/// A depth-first search for the linearizations of one history.
 pub(super) struct Search<'a, S: Service> {
     history: &'a History<'a, S>,
     states: States<S>,
-    /// The present order, a level for each returned operation in it.
+    /// The search stack, with one level per completed operation in the current partial linearization.
     path: Vec<Level>,
-    /// The configurations that were explored, and how few pending operations have led to each.
+    /// The explored configurations, each with the minimal sets of pending operations that reached it.
     seen: BTreeMap<(u32, Rc<Linearized>), Vec<Used>>,
     ends: Vec<(u32, Used)>,
-    /// The latest time up to which some order explains all replies.
+    /// The latest time before which some partial linearization produces all replies.
     furthest: u64,
-    /// How far from the guesses to look.
+    /// The restriction on pending operations in the current pass.
     reach: Reach,
-    /// More could have been tried.
+    /// Whether the current pass skipped a branch because of its depth bound.
     cut_short: bool,
-    /// The search collects other replies that this operation might have returned.
+    /// The index of a completed operation whose alternative replies are collected in `alternative_replies`.
     watched: Option<usize>,
     pub(super) instead: Vec<S::Reply>,
 }
 
-/// How far from the guesses the search looks.
+/// The restriction on pending operations in one pass of the search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Reach {
-    /// Between two returned operations, the order departs from the guesses for at most so many pending ones.
+    /// Between two completed operations, the order may deviate from the hints for at most this many pending operations.
     Near(u32),
-    /// Pending operations may take effect several times.
+    /// A pending operation may take effect several times.
     Relaxed,
-    /// Everywhere.
+    /// No restriction: the search is exhaustive.
     All,
 }
 
-/// A level of the depth-first search: all orders that contain the same returned operations so far.
+/// A level of the depth-first search, which covers all partial linearizations with the same set of completed
+/// operations.
 struct Level {
     linearized: Rc<Linearized>,
-    /// The minimal operations among the others that returned: the most probable one first, and reads if nobody knows.
+    /// The minimal operations among the remaining completed ones, sorted by hint. Reads come first if hints are equal
+    /// or missing.
     minimal: Vec<usize>,
-    /// One of them had returned by then, so it has to come before all that were invoked later.
+    /// The earliest response time of a minimal operation. That operation must precede all operations that were invoked
+    /// later.
     horizon: u64,
-    /// When the first of them probably took effect: pending operations from before are tried first.
+    /// The earliest hint of a minimal operation. Pending operations with earlier hints are tried first.
     until: u64,
-    /// The configurations that are being explored, the last one first.
+    /// The stack of configurations that are being explored.
     expansions: Vec<Expansion>,
-    /// Configurations with more pending operations, to be explored later.
+    /// A queue of configurations with more pending operations, which are explored afterward.
     later: VecDeque<Configuration>,
 }
 
-/// What an order of operations has led to.
+/// The result of applying a partial linearization.
 #[derive(Clone, Hash)]
 struct Configuration {
     state: u32,
-    /// The pending operations in the order.
+    /// The number of applied pending operations in each group.
     used: Used,
-    /// How often the order has departed from the guesses since its last returned operation.
+    /// The number of deviations from the hints since the last completed operation.
     chain: u32,
-    /// When the last operation probably took effect.
+    /// The latest hint that the partial linearization has passed.
     now: u64,
 }
 
-/// A configuration, and what has not been tried in it.
+/// A configuration and the operations that remain to be tried in it.
 struct Expansion {
     configuration: Configuration,
-    /// There may be pending operations that probably took effect before the next returned one.
+    /// Whether a pending operation may still have a hint that precedes the next completed operation.
     has_due: bool,
-    /// So many of the minimal operations have been tried.
+    /// The number of minimal operations tried so far.
     tried: usize,
-    /// Groups of pending operations.
+    /// The groups of pending operations that remain to be tried.
     pending: Vec<usize>,
 }
 
-/// What is tried next.
+/// The next operation to try.
 enum Next {
-    /// A minimal operation that returned.
+    /// The minimal completed operation with this index.
     Returned(usize),
-    /// A pending operation of this group that probably took effect now.
+    /// A pending operation from this group that comes next according to the hints.
     Due(usize),
-    /// A pending operation of this group, for want of anything better.
+    /// A pending operation from this group, tried after all minimal operations.
     Pending(usize),
 }
 
@@ -206,13 +212,14 @@ impl<'a, S: Service> Search<'a, S> {
         }
     }
 
-    /// Collects other replies that this returned operation might have given.
+    /// Makes the search collect alternative replies for the completed operation with this index.
     pub(super) const fn watching(mut self, returned: usize) -> Self {
         self.watched = Some(returned);
         self
     }
 
-    /// Explores from these states on.
+    /// Searches from each of the initial states. For [`Goal::One`], cheaper bounded and relaxed passes run before the
+    /// exhaustive one.
     pub(super) fn explore(
         &mut self,
         starts: &[PossibleState<S>],
@@ -278,7 +285,8 @@ impl<'a, S: Service> Search<'a, S> {
         SearchResult::Explained(self.ends.drain(..).map(possible).collect())
     }
 
-    /// Tries one more operation at the last level, or leaves the level; false if there is no step left.
+    /// Tries one more operation at the top level, or backtracks. Returns `false` if the step or memory budget is
+    /// exhausted.
     fn advance(&mut self, steps: &mut Steps) -> bool {
         let Some(level) = self.path.last_mut() else {
             return true;
@@ -304,7 +312,7 @@ impl<'a, S: Service> Search<'a, S> {
         true
     }
 
-    /// Applies a returned operation, and goes on from there if it gives the reply that was given.
+    /// Applies a completed operation, and descends one level if the operation produces its recorded reply.
     fn linearize(&mut self, mut configuration: Configuration, place: usize) {
         let returned = &self.history.returned[place];
         let mut state = self.states.get(configuration.state).clone();
@@ -325,7 +333,7 @@ impl<'a, S: Service> Search<'a, S> {
         configuration.chain = 0;
         let request = &returned.operation.request;
         if configuration.state == before
-            && (S::reads(request) || !S::took_effect(request, &reply))
+            && (S::is_read_only(request) || !S::took_effect(request, &reply))
             && let Some(level) = self.path.last_mut()
         {
             level.expansions.pop();
@@ -338,8 +346,8 @@ impl<'a, S: Service> Search<'a, S> {
         }
     }
 
-    /// Applies a pending operation. If it changes the state, that gives another configuration at the same level, which is explored
-    /// `first`, or last.
+    /// Applies a pending operation. If the state changes, the result is another configuration at the same level. That
+    /// configuration is explored immediately if `first` is set, and queued otherwise.
     fn apply_pending(&mut self, mut configuration: Configuration, group: usize, first: bool) {
         let before = self.states.get(configuration.state);
         let mut state = before.clone();
@@ -365,7 +373,8 @@ impl<'a, S: Service> Search<'a, S> {
         }
     }
 
-    /// Begins a new level with this configuration, unless the order is complete or the configuration is known.
+    /// Pushes a new level for the configuration, or records a final state if the linearization is complete. Skips
+    /// configurations that were already explored.
     fn enter(&mut self, linearized: Rc<Linearized>, configuration: Configuration) {
         if !is_new(&mut self.seen, &linearized, &configuration) {
             return;
@@ -387,7 +396,8 @@ impl<'a, S: Service> Search<'a, S> {
     }
 }
 
-/// Is this configuration new, or reached with fewer pending operations than before?
+/// Memoizes the configuration and returns `true`, unless it was already reached with a subset of its pending
+/// operations.
 fn is_new(
     seen: &mut BTreeMap<(u32, Rc<Linearized>), Vec<Used>>,
     linearized: &Rc<Linearized>,
@@ -404,7 +414,7 @@ fn is_new(
     true
 }
 
-/// Does `fewer` use no more of any kind than `more`?
+/// Returns whether `fewer` uses at most as many pending operations as `more` in every group.
 fn covers(fewer: &[u32], more: &[u32]) -> bool {
     fewer.iter().zip(more).all(|(fewer, more)| fewer <= more)
 }
@@ -419,7 +429,7 @@ impl Level {
             }
             horizon = horizon.min(returned.ended);
             until = until.min(returned.operation.guess);
-            let is_read = S::reads(&returned.operation.request);
+            let is_read = S::is_read_only(&returned.operation.request);
             let guess = returned.operation.guess;
             minimal.push((guess, !is_read, returned.ended, place));
         }
@@ -434,7 +444,7 @@ impl Level {
         }
     }
 
-    /// Explores this configuration next.
+    /// Schedules the configuration to be explored next.
     fn expand<S: Service>(
         &mut self,
         history: &History<'_, S>,
@@ -459,7 +469,7 @@ impl Level {
         });
     }
 
-    /// What is to be tried next, and in which configuration; `None` if there is nothing left.
+    /// Returns the next operation to try and its configuration, or `None` if the expansion stack is exhausted.
     fn next<S: Service>(
         &mut self,
         history: &History<'_, S>,
@@ -504,12 +514,12 @@ impl Level {
     }
 }
 
-/// The states that the search has met, by numbers.
+/// An interner that assigns a number to each distinct state.
 struct States<S: Service> {
     states: Vec<S::State>,
-    /// By digests, which may coincide.
+    /// The state numbers, indexed by digest. Digests may collide.
     numbers: BTreeSet<(u64, u32)>,
-    /// Estimated bytes of all states.
+    /// The estimated size of all states, in bytes.
     bytes: u64,
 }
 
@@ -534,7 +544,8 @@ impl<S: Service> States<S> {
         if let Some((_, known)) = same.find(|(_, known)| *self.get(*known) == state) {
             return *known;
         }
-        let number = u32::try_from(self.states.len()).expect("each state takes a step");
+        let number = u32::try_from(self.states.len())
+            .expect("the step budget should bound the number of states");
         self.numbers.insert((digest, number));
         // A short string takes about eleven times its encoded size: a header and a heap block.
         self.bytes += 128 + 12 * u64::from(size);
@@ -543,7 +554,8 @@ impl<S: Service> States<S> {
     }
 }
 
-/// The returned operations in an order: so many words of 64 are full, and then a bit each.
+/// A bit set of the completed operations in a partial linearization. The first `full` 64-bit words are all ones and are
+/// not stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Linearized {
     full: usize,
@@ -551,7 +563,7 @@ struct Linearized {
 }
 
 impl Linearized {
-    /// The set with one more operation.
+    /// Returns a copy of the set with the operation at `index` added.
     fn with(&self, place: usize) -> Self {
         let Linearized {
             mut full,
@@ -566,7 +578,7 @@ impl Linearized {
         Linearized { full, words }
     }
 
-    /// Which of so many operations are not in it, in order.
+    /// Returns the indexes below `count` that are not in the set, in ascending order.
     fn missing(&self, count: usize) -> impl Iterator<Item = usize> + '_ {
         let is_missing = |place: &usize| {
             let word = self.words.get(place / 64 - self.full);

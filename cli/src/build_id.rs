@@ -1,0 +1,71 @@
+//! Identifies this build of the program, so that results of other builds are not reused.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+use std::sync::OnceLock;
+use std::time::SystemTime;
+
+use scenarios::run_directory;
+
+use crate::console::Console;
+
+static BUILD_ID: OnceLock<String> = OnceLock::new();
+
+/// Read buffer size, in bytes.
+const BUFFER_SIZE: usize = 1 << 18;
+
+/// Returns a hash of the running executable. Call it before the runs start, because the file may be rebuilt meanwhile.
+/// If the file is unreadable, prints a warning and returns a value that matches no stored result.
+pub fn build_id(out: Console) -> &'static str {
+    BUILD_ID.get_or_init(|| match hash_executable() {
+        Ok(build) => build,
+        Err(error) => {
+            out.eprintln(format_args!(
+                "warning: cannot read the running executable ({error}), so earlier results are not reused"
+            ));
+            let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+            format!("unknown-{:x}-{}", now.as_nanos(), std::process::id())
+        }
+    })
+}
+
+/// Prints a note if another build wrote this file of a run directory.
+pub fn note_if_other_build(out: Console, file: &Path) {
+    if run_directory::build_of(file).is_some_and(|producer| producer != build_id(out)) {
+        out.note("note: this run was made by another build; run it again for current results");
+    }
+}
+
+fn hash_executable() -> io::Result<String> {
+    hash(File::open(std::env::current_exe()?)?)
+}
+
+/// Returns the checksum and length of a file, in hexadecimal.
+fn hash(mut file: impl Read) -> io::Result<String> {
+    let mut hasher = crc32fast::Hasher::new();
+    let (mut buffer, mut length) = (vec![0; BUFFER_SIZE], 0);
+    loop {
+        match file.read(&mut buffer) {
+            Ok(0) => return Ok(format!("{:08x}-{length:x}", hasher.finalize())),
+            Ok(count) => {
+                hasher.update(&buffer[..count]);
+                length += count;
+            }
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => (),
+            Err(error) => return Err(error),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Uses the standard CRC-32 check value.
+    #[test]
+    fn build_id_is_checksum_and_length() {
+        let build_id = hash(&b"123456789"[..]).expect("a slice is readable");
+        assert_eq!(build_id, "cbf43926-9");
+    }
+}

@@ -1,0 +1,252 @@
+//! Terminal output: results go to standard output, and diagnostics and progress to standard error.
+
+use std::borrow::Cow;
+use std::fmt::Display;
+use std::io::{self, IsTerminal, Write};
+use std::process::exit;
+
+use sim_core::kernel::text::is_printable;
+
+use crate::exit::Exit;
+
+/// The color mode.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+pub enum ColorChoice {
+    /// On a terminal, unless `NO_COLOR` is set.
+    #[default]
+    Auto,
+    /// Always use colors.
+    Always,
+    /// Never use colors.
+    Never,
+}
+
+/// A handle to standard output and standard error.
+#[derive(Clone, Copy, Debug)]
+pub struct Console {
+    color: bool,
+    color_errors: bool,
+    quiet: bool,
+    exits_on_closed_pipe: bool,
+}
+
+impl Console {
+    /// Determines the color and verbosity settings.
+    pub fn new(color: ColorChoice, quiet: bool) -> Console {
+        let set = |name| std::env::var_os(name).is_some_and(|value| !value.is_empty());
+        // A Windows console interprets escape sequences only after they have been enabled.
+        let supports_ansi = anstyle_query::windows::enable_ansi_colors().unwrap_or(true);
+        let use_color = |terminal: bool| match color {
+            ColorChoice::Always => true,
+            ColorChoice::Never => false,
+            ColorChoice::Auto if set("NO_COLOR") => false,
+            ColorChoice::Auto => (terminal && supports_ansi) || set("CLICOLOR_FORCE"),
+        };
+        Console {
+            color: use_color(io::stdout().is_terminal()),
+            color_errors: use_color(io::stderr().is_terminal()),
+            quiet,
+            exits_on_closed_pipe: false,
+        }
+    }
+
+    /// Makes a closed pipe end the program successfully. Only for commands whose exit code is not a verdict.
+    pub const fn exiting_on_closed_pipe(self) -> Console {
+        Console {
+            exits_on_closed_pipe: true,
+            ..self
+        }
+    }
+
+    /// Returns a copy that writes results without colors.
+    pub const fn plain(self) -> Console {
+        Console {
+            color: false,
+            ..self
+        }
+    }
+
+    /// Returns whether diagnostics are colored.
+    pub const fn colors_errors(self) -> bool {
+        self.color_errors
+    }
+
+    /// Returns whether standard output is a terminal. Wall-clock time is printed only on a terminal.
+    pub fn is_terminal(self) -> bool {
+        io::stdout().is_terminal()
+    }
+
+    /// Returns the terminal width in columns, if standard output is a terminal.
+    pub fn width(self) -> Option<u16> {
+        terminal_size::terminal_size_of(io::stdout()).map(|(width, _)| width.0)
+    }
+
+    /// Applies a style to `text` if colors are enabled.
+    pub fn style(self, style: Style, text: impl Display) -> String {
+        if self.color {
+            format!("{}{text}\u{1b}[0m", style.code())
+        } else {
+            text.to_string()
+        }
+    }
+
+    /// Writes to standard output. A closed pipe is ignored, and any other error exits with code 74.
+    pub fn print(self, text: impl Display) {
+        self.write_bytes(escaped(text.to_string(), self.color).as_bytes());
+    }
+
+    /// Writes binary data to standard output.
+    pub fn write_bytes(self, bytes: &[u8]) {
+        let written = io::stdout().lock().write_all(bytes);
+        match written.and_then(|()| io::stdout().lock().flush()) {
+            Ok(()) => (),
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
+                if self.exits_on_closed_pipe {
+                    exit(0);
+                }
+            }
+            Err(error) => {
+                self.eprintln(format_args!(
+                    "error: cannot write to standard output: {error}"
+                ));
+                exit(Exit::Io.code());
+            }
+        }
+    }
+
+    /// Writes a warning or an error.
+    pub fn eprintln(self, text: impl Display) {
+        // A closed standard error cannot be reported.
+        let _ = writeln!(
+            io::stderr().lock(),
+            "{}",
+            escaped(text.to_string(), self.color_errors)
+        );
+    }
+
+    /// Returns whether `--quiet` is set.
+    pub const fn is_quiet(self) -> bool {
+        self.quiet
+    }
+
+    /// Writes a note that `--quiet` silences.
+    pub fn note(self, text: impl Display) {
+        if !self.quiet {
+            self.eprintln(text);
+        }
+    }
+}
+
+/// Escapes control characters and bidirectional overrides as JSON does, so that untrusted text cannot
+/// control the terminal. With `color`, sequences that only set a color or intensity pass through.
+fn escaped(text: String, color: bool) -> String {
+    let is_safe = |c: char| matches!(c, '\n' | '\t') || is_printable(c);
+    if text.chars().all(is_safe) {
+        return text;
+    }
+    let mut result = String::with_capacity(text.len());
+    for (index, c) in text.char_indices() {
+        let rest = &text[index..];
+        if is_safe(c) || rest.starts_with("\r\n") || color && starts_with_color(rest) {
+            result.push(c);
+        } else {
+            result.push_str(&format!("\\u{:04x}", u32::from(c)));
+        }
+    }
+    result
+}
+
+fn starts_with_color(text: &str) -> bool {
+    matches!(
+        text.as_bytes(),
+        [0x1b, b'[', b'0'..=b'2', b'm', ..] | [0x1b, b'[', b'3' | b'9', b'1'..=b'7', b'm', ..]
+    )
+}
+
+/// Escapes untrusted text so that it fits on one terminal line.
+pub fn sanitize(text: &str) -> Cow<'_, str> {
+    if text.chars().all(is_printable) {
+        return Cow::Borrowed(text);
+    }
+    let escape = |c: char| match is_printable(c) {
+        true => c.to_string(),
+        false => c.escape_unicode().to_string(),
+    };
+    Cow::Owned(text.chars().map(escape).collect())
+}
+
+/// The role of a piece of text, which determines its color.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Style {
+    /// A pass.
+    Success,
+    /// A failure.
+    Failure,
+    /// An inconclusive result.
+    Warning,
+    /// Secondary information.
+    Dim,
+    /// Emphasis.
+    Bold,
+    /// A send event.
+    Sent,
+    /// A receive event.
+    Received,
+}
+
+impl Style {
+    const fn code(self) -> &'static str {
+        match self {
+            Style::Success => "\u{1b}[32m",
+            Style::Failure => "\u{1b}[31m",
+            Style::Warning => "\u{1b}[33m",
+            Style::Dim => "\u{1b}[2m",
+            Style::Bold => "\u{1b}[1m",
+            Style::Sent => "\u{1b}[34m",
+            Style::Received => "\u{1b}[36m",
+        }
+    }
+}
+
+/// Joins `pieces` with spaces and wraps them at `width` characters.
+pub fn wrapped<'a>(pieces: impl IntoIterator<Item = &'a str>, width: usize) -> String {
+    let (mut lines, mut line) = (Vec::new(), String::new());
+    for piece in pieces {
+        if !line.is_empty() && line.chars().count() + 1 + piece.chars().count() > width {
+            lines.push(std::mem::take(&mut line));
+        }
+        if !line.is_empty() {
+            line.push(' ');
+        }
+        line.push_str(piece);
+    }
+    lines.push(line);
+    lines.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn control_characters_and_bidi_overrides_are_escaped() {
+        let text = "\u{1b}[32ma\u{202e}b\u{2066}\n";
+        assert_eq!(
+            escaped(text.to_owned(), true),
+            "\u{1b}[32ma\\u202eb\\u2066\n"
+        );
+        assert_eq!(escaped("\u{1b}[32m".to_owned(), false), "\\u001b[32m");
+        // Clear the screen, conceal text, set the window title, overwrite the line, and an 8-bit CSI.
+        for attack in [
+            "\u{1b}[2J",
+            "\u{1b}[8m",
+            "\u{1b}]0;x\u{7}",
+            "a\rb",
+            "\u{9b}2J",
+        ] {
+            assert!(escaped(attack.to_owned(), true).chars().all(is_printable));
+        }
+        assert_eq!(sanitize("a\u{1b}[2J\n"), "a\\u{1b}[2J\\u{a}");
+        assert_eq!(sanitize("später"), "später");
+    }
+}

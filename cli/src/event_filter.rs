@@ -1,0 +1,61 @@
+//! Event filters for `stormglass trace` and `stormglass export`.
+
+use clap::Args;
+use sim_core::kernel::id::NodeId;
+use sim_core::kernel::time::SimDuration;
+use sim_core::trace::{Trace, TraceEvent, TraceEventKind, text};
+
+use crate::args::{parse_duration, parse_integer};
+
+/// An event filter.
+#[derive(Clone, Debug, Args)]
+pub struct EventFilter {
+    /// Only these nodes: `0,2`
+    #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = parse_integer::<u32>)]
+    pub nodes: Vec<u32>,
+    /// Only these kinds of events: `send,recv,deliver`
+    #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = parse_kind)]
+    pub kinds: Vec<&'static str>,
+    /// Only events after this one
+    #[arg(long, value_name = "EVENT", value_parser = parse_integer::<u64>)]
+    pub after: Option<u64>,
+    /// Only up to this time
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    pub until: Option<SimDuration>,
+    /// Only from this time on
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    pub from: Option<SimDuration>,
+    /// Only lines that contain this text
+    #[arg(long, value_name = "TEXT")]
+    pub grep: Option<String>,
+    /// Only the causal history of this event
+    #[arg(long, value_name = "EVENT", value_parser = parse_integer::<u64>)]
+    pub why: Option<u64>,
+}
+
+impl EventFilter {
+    /// Returns whether an event passes the filter. The caller applies `--why`.
+    pub fn matches(&self, trace: &Trace, record: &TraceEvent) -> bool {
+        let at = record.at.as_nanos();
+        // A cluster-wide event affects every selected node.
+        let is_cluster_wide = record.node == NodeId::ALL;
+        (self.nodes.is_empty() || is_cluster_wide || self.nodes.contains(&record.node.0))
+            && (self.kinds.is_empty() || self.kinds.contains(&record.what.kind()))
+            && self.after.is_none_or(|after| record.id > after)
+            && self.from.is_none_or(|from| at >= from.as_nanos())
+            && self.until.is_none_or(|until| at <= until.as_nanos())
+            && self.grep.as_ref().is_none_or(|pattern| {
+                text::line(trace, record)
+                    .to_string()
+                    .contains(pattern.as_str())
+            })
+    }
+}
+
+/// Parses an event kind. Uppercase is accepted because traces print faults that way.
+fn parse_kind(text: &str) -> Result<&'static str, String> {
+    let mut known = TraceEventKind::KINDS.into_iter();
+    known
+        .find(|known| known.eq_ignore_ascii_case(text))
+        .ok_or_else(|| format!("expected one of {}", TraceEventKind::KINDS.join(", ")))
+}

@@ -1,0 +1,39 @@
+//! Options for the key files and peer list of a recorded run.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use cluster::{KeysError, keys_for_recording};
+use scenarios::format::Scenario;
+use scenarios::run::Keys;
+use udp::recording::Header;
+
+/// Keys that were not derived from the seed.
+#[derive(Clone, Debug, Args)]
+pub struct KeyArgs {
+    /// Key file from `stormglass keygen`; repeat for each recorded node
+    #[arg(long, value_name = "FILE", requires = "peers")]
+    pub key: Vec<PathBuf>,
+    /// Peer list of the run, if it used keys
+    #[arg(long, value_name = "FILE")]
+    pub peers: Option<PathBuf>,
+}
+
+impl KeyArgs {
+    /// Returns the keys for replaying a recording, or an error message.
+    pub fn keys_for(&self, scenario: &Scenario, header: &Header) -> Result<Keys, String> {
+        keys_for_recording(scenario, &self.key, self.peers.as_deref(), header)
+            .map_err(key_error_message)
+    }
+}
+
+/// Describes a key error and its fix.
+pub fn key_error_message(error: KeysError) -> String {
+    match error {
+        KeysError::NoSecretKey => format!("{error}, with --key FILE"),
+        KeysError::Missing(..) => {
+            format!("{error}; pass its file with --key and the peer list with --peers")
+        }
+        KeysError::InvalidFile(message) => message,
+    }
+}

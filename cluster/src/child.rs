@@ -1,0 +1,230 @@
+//! A child process that runs one node under the control of the parent process.
+
+use std::collections::BTreeSet;
+use std::io::{self, BufRead, Write};
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread;
+
+use scenarios::format::Scenario;
+use scenarios::run::keys_from_seed;
+use sim_core::kernel::id::NodeId;
+use sim_core::kernel::time::{SimDuration, SimTime};
+use sim_core::sim::Counters;
+use udp::clock::Clock;
+use udp::counts::LoopStats;
+use udp::event_loop::{BoundSockets, Listener, LoopCommand, LoopError, LoopStatus};
+use udp::platform;
+use udp::store::OpenMode;
+
+use crate::control::{ChildConfig, FromNode, ToNode, read_message, write_message};
+use crate::deployment::{Deployment, StartConditions};
+use crate::supervisor::{StopFlag, Supervisor};
+
+/// Interval between status reports to the parent.
+const STATUS_INTERVAL: SimDuration = SimDuration::from_millis(10);
+
+/// Runs one node as a child process of [`RealRun::in_processes`](crate::RealRun::in_processes).
+///
+/// `input` and `output` are the standard streams, which connect it to the parent. `file` is the scenario's path and
+/// `directory` the run directory. A crash fault terminates the process.
+///
+/// # Errors
+/// Fails if the node cannot run. The error has already been sent to the parent.
+pub fn run_child(
+    scenario: &Scenario,
+    file: &str,
+    directory: &Path,
+    stop: &StopFlag,
+    mut input: impl BufRead + Send + 'static,
+    output: impl Write + Send + 'static,
+) -> Result<(), LoopError> {
+    let config: ChildConfig = read_message(&mut input)?.ok_or_else(parent_exited)?;
+    let id = config.id;
+    let deployment = Deployment {
+        scenario,
+        file,
+        local_nodes: BTreeSet::from([id]),
+        first: id,
+        cluster: config.cluster,
+        addresses: config.addresses,
+        group: config.group,
+        keys: keys_from_seed(scenario.seed),
+        key_fingerprints: Vec::new(),
+        state: directory.join(format!("{id}.redb")),
+        open_mode: if config.is_fresh {
+            OpenMode::Fresh
+        } else {
+            OpenMode::Existing
+        },
+        directory: directory.to_owned(),
+        name: id.to_string(),
+        own_network: config.own_network,
+    };
+    let parent = Parent(Arc::new(Mutex::new(output)));
+    run(deployment, stop, config.drain, input, &parent)
+        .inspect_err(|failure| parent.send(&FromNode::Failed(failure.to_string())))
+}
+
+fn parent_exited() -> io::Error {
+    io::Error::other("the parent process exited before the run started")
+}
+
+/// The pipe to the parent process.
+#[derive(Clone)]
+struct Parent(Arc<Mutex<dyn Write + Send>>);
+
+impl Parent {
+    fn send(&self, message: &FromNode) {
+        let mut pipe = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        // If the parent has exited, `forward` sees the end of the input and stops the node.
+        let _ = write_message(&mut *pipe, message);
+    }
+}
+
+fn run(
+    deployment: Deployment<'_>,
+    stop: &StopFlag,
+    drain: SimDuration,
+    mut input: impl BufRead + Send + 'static,
+    parent: &Parent,
+) -> Result<(), LoopError> {
+    let id = deployment.first;
+    let (orders, commands) = channel();
+    let (tables, address_tables) = channel();
+    let mut node = ManagedNode {
+        supervisor: Supervisor::new(&deployment, stop, drain)?,
+        parent,
+        commands,
+        address_tables,
+        next_report_at: SimTime::ZERO,
+        last_report: None,
+        draining: None,
+    };
+    let begin = move |bound: &BoundSockets| {
+        parent.send(&FromNode::Ready(
+            bound.address(id).expect("the node is local"),
+        ));
+        let Some(ToNode::Begin {
+            epoch,
+            since,
+            spent: fired_faults,
+            disk_lost,
+            addresses,
+        }) = read_message(&mut input)?
+        else {
+            return Err(parent_exited().into());
+        };
+        tables.send(addresses).expect("the node owns the receiver");
+        let parent = parent.clone();
+        thread::spawn(move || forward(input, &parent, &orders, &tables, drain));
+        Ok(StartConditions {
+            clock: Some(Clock::from_epoch(epoch)),
+            since: SimTime::from_nanos(since),
+            fired_faults,
+            lost: disk_lost.then_some(id),
+        })
+    };
+    let outcome = deployment.run(&mut node, begin)?;
+    node.supervisor.finish()?;
+    let counts = Box::new(outcome.ran.counts);
+    let panic = outcome.panicked.map(|panicked| panicked.message);
+    parent.send(&FromNode::Over { counts, panic });
+    Ok(())
+}
+
+/// Forwards the parent's messages to the event loop. Ends the run if the parent exits.
+fn forward(
+    mut input: impl BufRead,
+    parent: &Parent,
+    orders: &Sender<LoopCommand>,
+    tables: &Sender<Vec<SocketAddr>>,
+    drain: SimDuration,
+) {
+    // Sending fails only after the event loop has finished, when the process is about to exit.
+    while let Ok(Some(message)) = read_message(&mut input) {
+        match message {
+            ToNode::End { quiet_since } => {
+                let _ = orders.send(LoopCommand::Stop(quiet_since.map(SimTime::from_nanos)));
+            }
+            ToNode::Drain => {
+                let _ = orders.send(LoopCommand::Drain(drain));
+            }
+            ToNode::Addresses { version, addresses } => {
+                // The event loop empties this channel before it sends, so the table is in effect.
+                let _ = tables.send(addresses);
+                parent.send(&FromNode::AddressesAck(version));
+            }
+            ToNode::Begin { .. } => (),
+        }
+    }
+    let _ = orders.send(LoopCommand::Stop(None));
+}
+
+/// The event loop listener of a node that a parent process controls.
+struct ManagedNode<'a> {
+    supervisor: Supervisor,
+    parent: &'a Parent,
+    commands: Receiver<LoopCommand>,
+    address_tables: Receiver<Vec<SocketAddr>>,
+    /// Time of the next periodic status report.
+    next_report_at: SimTime,
+    /// The last reported status: idle flag, copies sent and copies received.
+    last_report: Option<(bool, u64, u64)>,
+    /// The drain command, if the parent has sent one.
+    draining: Option<LoopCommand>,
+}
+
+impl ManagedNode<'_> {
+    fn report_status(&mut self, status: &LoopStatus) {
+        let current = (status.is_quiescent, status.sent, status.received);
+        // Report a change immediately if the node is idle. Otherwise report periodically, because the parent treats a
+        // silent node as possibly paused.
+        let became_idle = self.last_report != Some(current) && status.is_quiescent;
+        if !became_idle && status.now < self.next_report_at {
+            return;
+        }
+        (self.last_report, self.next_report_at) =
+            (Some(current), status.now.after(STATUS_INTERVAL));
+        self.parent.send(&FromNode::Status {
+            quiet: status.is_quiescent,
+            sent: status.sent,
+            came: status.received,
+            last: status.last_activity.as_nanos(),
+            now: status.now.as_nanos(),
+        });
+    }
+}
+
+impl Listener for ManagedNode<'_> {
+    fn new_addresses(&mut self) -> Option<Vec<SocketAddr>> {
+        self.address_tables.try_iter().last()
+    }
+
+    fn command(&mut self, status: &LoopStatus) -> LoopCommand {
+        self.report_status(status);
+        match self.commands.try_recv() {
+            Ok(order @ LoopCommand::Drain(_)) => self.draining = Some(order),
+            Ok(order) => return order,
+            Err(_) => (),
+        }
+        self.draining
+            .unwrap_or_else(|| self.supervisor.command(status))
+    }
+
+    fn on_crash(&mut self, _: NodeId, fault: u32, returns: Option<(SimTime, bool)>) {
+        let crash = FromNode::Crash {
+            fault,
+            returns: returns.map(|(at, _)| at.as_nanos()),
+            disk_lost: returns.is_some_and(|(_, lost)| lost),
+        };
+        self.parent.send(&crash);
+        platform::crash();
+    }
+
+    fn on_metrics(&mut self, now: SimTime, counts: &LoopStats, counters: &Counters) {
+        self.supervisor.on_metrics(now, counts, counters);
+    }
+}

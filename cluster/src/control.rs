@@ -1,0 +1,125 @@
+//! The control protocol between the parent and its child processes: one JSON message per line on the child's standard
+//! streams.
+
+use std::collections::BTreeSet;
+use std::io::{self, BufRead, Write};
+use std::net::SocketAddr;
+
+use serde::{Deserialize, Serialize};
+use sim_core::kernel::id::NodeId;
+use sim_core::kernel::time::SimDuration;
+use udp::counts::LoopStats;
+
+/// The first message that a child process receives.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ChildConfig {
+    /// The node to run.
+    pub(crate) id: NodeId,
+    /// Whether this is the node's first incarnation, which creates its database.
+    pub(crate) is_fresh: bool,
+    /// The cluster name. Datagrams from other clusters are dropped.
+    pub(crate) cluster: String,
+    /// The address that each node binds. Port 0 lets the operating system choose.
+    pub(crate) addresses: Vec<SocketAddr>,
+    /// The multicast group, if any.
+    pub(crate) group: Option<SocketAddr>,
+    /// Whether to skip the scenario's network model.
+    pub(crate) own_network: bool,
+    /// Maximum duration of a graceful shutdown.
+    pub(crate) drain: SimDuration,
+}
+
+/// A message from a child process to the parent.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum FromNode {
+    /// The node has bound this address.
+    Ready(SocketAddr),
+    /// The node uses this version of the address table from now on.
+    AddressesAck(u64),
+    /// A status report.
+    Status {
+        /// Whether the node has no in-flight messages, armed timers or scheduled events.
+        quiet: bool,
+        /// Number of message copies sent.
+        sent: u64,
+        /// Number of message copies received.
+        came: u64,
+        /// Time of the last event, in nanoseconds.
+        last: u64,
+        /// Time of this report, in nanoseconds.
+        now: u64,
+    },
+    /// The node is about to crash because of an injected fault.
+    Crash {
+        /// Index of the fault.
+        fault: u32,
+        /// Restart time in nanoseconds, or `None` if the node stays down.
+        returns: Option<u64>,
+        /// Whether the node restarts with an empty disk.
+        disk_lost: bool,
+    },
+    /// The node has finished its run.
+    Over {
+        /// The node's socket counters.
+        counts: Box<LoopStats>,
+        /// The panic message, if the protocol panicked.
+        panic: Option<String>,
+    },
+    /// The node failed with this error.
+    Failed(String),
+    /// The node's standard output was closed.
+    Gone,
+}
+
+/// A message from the parent to a child process.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum ToNode {
+    /// A new version of the address table. The node acknowledges it.
+    Addresses {
+        /// Increases whenever a node binds another address.
+        version: u64,
+        /// The address of each node, indexed by node id.
+        addresses: Vec<SocketAddr>,
+    },
+    /// Starts the node.
+    Begin {
+        /// Time zero of the run, in nanoseconds since the Unix epoch.
+        epoch: i64,
+        /// Start time of this incarnation, in nanoseconds.
+        since: u64,
+        /// Faults that have already fired on this node.
+        spent: BTreeSet<u32>,
+        /// Whether the node's disk was lost.
+        disk_lost: bool,
+        /// The address of each node, indexed by node id.
+        addresses: Vec<SocketAddr>,
+    },
+    /// Stops the workload. The node exits once it is idle.
+    Drain,
+    /// Ends the run because all nodes are idle.
+    End {
+        /// Time at which the cluster became idle, in nanoseconds.
+        quiet_since: Option<u64>,
+    },
+}
+
+/// Writes one message as a line of JSON and flushes it.
+pub(crate) fn write_message<T: Serialize>(mut to: impl Write, message: &T) -> io::Result<()> {
+    let mut line = serde_json::to_string(message).map_err(io::Error::other)?;
+    line.push('\n');
+    to.write_all(line.as_bytes())?;
+    to.flush()
+}
+
+/// Reads the next message, or returns `None` at the end of the stream.
+pub(crate) fn read_message<T: for<'de> Deserialize<'de>>(
+    from: &mut impl BufRead,
+) -> io::Result<Option<T>> {
+    let mut line = String::new();
+    if from.read_line(&mut line)? == 0 {
+        return Ok(None);
+    }
+    serde_json::from_str(&line)
+        .map(Some)
+        .map_err(io::Error::other)
+}

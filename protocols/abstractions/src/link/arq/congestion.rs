@@ -1,0 +1,132 @@
+//! Congestion control: limits the number of messages in flight to the capacity of the network.
+//!
+//! The congestion window follows Jacobson 1988 (*Congestion Avoidance and Control*): slow start, then additive increase
+//! and multiplicative decrease (AIMD). Loss detection is time based, as in RACK (RFC 8985).
+//!
+//! Retransmitting only because acks are slow increases queueing delay, and can cause congestion collapse. While acks
+//! keep arriving, the sender therefore retransmits a message only if a later message has been acknowledged. After a
+//! retransmission timeout, the window restarts at one message.
+
+use sim_core::kernel::time::{LocalTime, SimDuration};
+
+/// The initial congestion window, in messages (RFC 6928).
+const INITIAL_CWND: u32 = 10;
+
+/// The congestion control state for one receiver.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct CongestionState {
+    /// The congestion window: the maximum number of messages in flight.
+    cwnd: u32,
+    /// The slow start threshold. Per round trip, the window doubles below it and grows by one above it.
+    ssthresh: u32,
+    /// The number of acks since the window last changed.
+    acked: u32,
+    /// The latest transmission time among all acknowledged messages (`RACK.xmit_ts` in RFC 8985).
+    latest_acked_sent_at: Option<LocalTime>,
+    /// The time of the last window reduction. Losses of messages sent before then do not reduce the window again.
+    recovery_start: Option<LocalTime>,
+}
+
+impl CongestionState {
+    pub(super) const fn new() -> CongestionState {
+        CongestionState {
+            cwnd: INITIAL_CWND,
+            ssthresh: u32::MAX,
+            acked: 0,
+            latest_acked_sent_at: None,
+            recovery_start: None,
+        }
+    }
+
+    /// Returns the number of additional messages that fit in the window.
+    pub(super) fn available(&self, in_flight: usize) -> usize {
+        (self.cwnd as usize).saturating_sub(in_flight)
+    }
+
+    /// Handles an ack for a message that was last transmitted at `sent_at`. The window grows only if it was full,
+    /// because an underused window gives no information about the network's capacity (RFC 7661).
+    pub(super) fn on_ack(&mut self, sent_at: LocalTime, was_full: bool) {
+        self.latest_acked_sent_at = self.latest_acked_sent_at.max(Some(sent_at));
+        if !was_full {
+            return;
+        }
+        self.acked += 1;
+        if self.cwnd < self.ssthresh || self.acked >= self.cwnd {
+            self.acked = 0;
+            self.cwnd = self.cwnd.saturating_add(1);
+        }
+    }
+
+    /// Returns whether a message transmitted at `sent_at` counts as lost. This is the case if an acknowledged message
+    /// was transmitted more than `reorder_window` later.
+    pub(super) fn is_lost(&self, sent_at: LocalTime, reorder_window: SimDuration) -> bool {
+        self.latest_acked_sent_at
+            .is_some_and(|latest_acked_sent_at| {
+                latest_acked_sent_at > sent_at.after(reorder_window)
+            })
+    }
+
+    /// Handles the loss of a message that was transmitted at `sent_at`. Halves the window, at most once per round trip.
+    pub(super) fn on_loss(&mut self, sent_at: LocalTime, now: LocalTime) {
+        if self
+            .recovery_start
+            .is_none_or(|recovery_start| sent_at >= recovery_start)
+        {
+            self.recovery_start = Some(now);
+            self.ssthresh = (self.cwnd / 2).max(2);
+            self.cwnd = self.ssthresh;
+            self.acked = 0;
+        }
+    }
+
+    /// Handles a retransmission timeout by returning to slow start with a window of one message.
+    pub(super) fn on_timeout(&mut self, now: LocalTime) {
+        self.recovery_start = Some(now);
+        self.ssthresh = (self.cwnd / 2).max(2);
+        self.cwnd = 1;
+        self.acked = 0;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(ms: i64) -> LocalTime {
+        LocalTime::from_nanos(ms * 1_000_000)
+    }
+
+    #[test]
+    fn window_follows_slow_start_and_aimd() {
+        let mut congestion = CongestionState::new();
+        (0..10).for_each(|_| congestion.on_ack(at(1), true));
+        assert_eq!(congestion.cwnd, 20);
+        congestion.on_loss(at(2), at(5));
+        congestion.on_loss(at(3), at(6));
+        assert_eq!(
+            congestion.cwnd, 10,
+            "both losses are in the same round trip"
+        );
+        (0..10).for_each(|_| congestion.on_ack(at(7), true));
+        assert_eq!(congestion.cwnd, 11);
+        congestion.on_timeout(at(9));
+        assert_eq!((congestion.available(0), congestion.available(1)), (1, 0));
+        (0..4).for_each(|_| congestion.on_ack(at(10), true));
+        assert_eq!(
+            congestion.cwnd, 5,
+            "slow start ends at half of the previous window of 11"
+        );
+        (0..9).for_each(|_| congestion.on_ack(at(11), false));
+        assert_eq!(congestion.cwnd, 5, "an underused window does not grow");
+    }
+
+    #[test]
+    fn loss_detection_tolerates_reordering() {
+        let mut congestion = CongestionState::new();
+        let reorder_window = SimDuration::from_millis(2);
+        assert!(!congestion.is_lost(at(1), reorder_window));
+        congestion.on_ack(at(5), true);
+        assert!(congestion.is_lost(at(1), reorder_window));
+        assert!(!congestion.is_lost(at(3), reorder_window));
+    }
+}

@@ -1,0 +1,142 @@
+//! Metrics for the cost and the outcomes of remote calls.
+
+use alloc::vec;
+
+use sim_core::kernel::property::{
+    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
+    Violation,
+};
+
+use super::observer::{Observer, Occurrence, RpcObservation};
+use crate::rpc::port::{CallOutcome, Rpc};
+use crate::rpc::service::Service;
+
+/// A collector that counts calls, attempts, executions and successes.
+///
+/// [`CallMetrics::METRICS`] defines each metric. Byzantine and excluded clients and servers are not counted, and
+/// neither are effects that a server replays from its log.
+#[derive(Clone, Debug, Default, Hash)]
+pub struct CallMetrics {
+    observer: Observer,
+    begun: u64,
+    ended: u64,
+    succeeded: u64,
+    attempts: u64,
+    executions: u64,
+}
+
+impl CallMetrics {
+    /// The metrics that this collector reports.
+    pub const METRICS: &'static [Metric] = &[
+        Metric::number("calls", "remote calls that clients started"),
+        Metric::number(
+            "attempts",
+            "mean number of attempts per completed call, including retries and hedged requests",
+        ),
+        Metric::number("executions", "mean number of executions per started call"),
+        Metric::number(
+            "success_ratio",
+            "fraction of the completed calls that succeeded",
+        ),
+        Metric::number("throughput", "successful calls per second of virtual time"),
+    ];
+
+    /// Creates a collector for any number of processes.
+    #[must_use]
+    pub const fn new() -> Self {
+        CallMetrics {
+            observer: Observer::new(),
+            begun: 0,
+            ended: 0,
+            succeeded: 0,
+            attempts: 0,
+            executions: 0,
+        }
+    }
+}
+
+impl<S: Service> Property<Rpc<S>> for CallMetrics {
+    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
+        match self.observer.see(moment, fact) {
+            Some(RpcObservation::Begun { .. }) => self.begun += 1,
+            Some(RpcObservation::Ended {
+                outcome, attempts, ..
+            }) => {
+                self.ended += 1;
+                self.succeeded += u64::from(matches!(outcome, CallOutcome::Success(_)));
+                self.attempts += u64::from(attempts);
+            }
+            Some(RpcObservation::Executed {
+                honest: true,
+                occurrence: Occurrence::New | Occurrence::Rewound,
+                ..
+            }) => self.executions += 1,
+            _ => (),
+        }
+        Ok(())
+    }
+
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let ratio = |name, numerator, denominator| Measurement {
+            name,
+            value: MeasuredValue::Ratio {
+                numerator,
+                denominator,
+            },
+        };
+        let mut measures = vec![Measurement {
+            name: "calls",
+            value: MeasuredValue::Count(self.begun),
+        }];
+        if self.ended > 0 {
+            measures.push(ratio("attempts", self.attempts, self.ended));
+            measures.push(ratio("success_ratio", self.succeeded, self.ended));
+        }
+        if self.begun > 0 {
+            measures.push(ratio("executions", self.executions, self.begun));
+        }
+        measures.extend(Measurement::per_second("throughput", self.succeeded, end));
+        CheckResult::Measured(measures)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sim_core::kernel::id::NodeId;
+
+    use super::super::harness::Harness;
+    use super::*;
+    use crate::rpc::CounterReply::Is;
+    use crate::rpc::CounterRequest::{Add, Read};
+
+    #[test]
+    fn measures_what_was_done_for_how_many_calls() {
+        let mut harness = Harness::new(CallMetrics::new());
+        let calls = |count| Measurement {
+            name: "calls",
+            value: MeasuredValue::Count(count),
+        };
+        assert_eq!(harness.finish(), CheckResult::Measured(vec![calls(0)]));
+        let (add, read) = (harness.begin(0, Add(1)), harness.begin(0, Read));
+        harness.begin(1, Read);
+        harness.execute(2, add, Add(1), Is(1), Some(1));
+        harness.execute(2, add, Add(1), Is(2), Some(2));
+        harness.fact(&Observation::Recovered(NodeId(2))).unwrap();
+        harness.execute(2, add, Add(1), Is(2), Some(2));
+        harness.succeed(add, Is(1));
+        harness.end_as(read, CallOutcome::Unknown);
+        harness.fact(&Observation::Byzantine(NodeId(1))).unwrap();
+        harness.begin(1, Read);
+        let ratio = |name, numerator, denominator| Measurement {
+            name,
+            value: MeasuredValue::Ratio {
+                numerator,
+                denominator,
+            },
+        };
+        let attempts = ratio("attempts", 2, 2);
+        let (success, executions) = (ratio("success_ratio", 1, 2), ratio("executions", 2, 3));
+        let measured = vec![calls(3), attempts, success, executions];
+        assert_eq!(harness.finish(), CheckResult::Measured(measured));
+    }
+}

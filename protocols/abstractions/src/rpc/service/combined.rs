@@ -1,0 +1,104 @@
+//! Hosts two services on one server.
+
+use core::marker::PhantomData;
+
+use serde::{Deserialize, Serialize};
+use sim_core::kernel::either::Either;
+use sim_core::kernel::time::LocalTime;
+
+use super::{FencingToken, FollowUp, Service};
+
+/// A service that combines `A` and `B`. Each request goes to one of the two, and their states are independent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Combined<A, B>(PhantomData<fn() -> (A, B)>);
+
+impl<A, B> Default for Combined<A, B> {
+    fn default() -> Self {
+        Combined(PhantomData)
+    }
+}
+
+/// The state of a [`Combined`] service.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct CombinedState<A, B> {
+    left: A,
+    right: B,
+}
+
+impl<A: Service, B: Service> Service for Combined<A, B> {
+    fn is_time_dependent(request: &Self::Request) -> bool {
+        match request {
+            Either::Left(request) => A::is_time_dependent(request),
+            Either::Right(request) => B::is_time_dependent(request),
+        }
+    }
+
+    type Request = Either<A::Request, B::Request>;
+    type Reply = Either<A::Reply, B::Reply>;
+    type State = CombinedState<A::State, B::State>;
+
+    fn apply(state: &mut Self::State, request: &Self::Request, at: LocalTime) -> Self::Reply {
+        match request {
+            Either::Left(request) => Either::Left(A::apply(&mut state.left, request, at)),
+            Either::Right(request) => Either::Right(B::apply(&mut state.right, request, at)),
+        }
+    }
+
+    fn is_read_only(request: &Self::Request) -> bool {
+        match request {
+            Either::Left(request) => A::is_read_only(request),
+            Either::Right(request) => B::is_read_only(request),
+        }
+    }
+
+    fn follow_up(
+        first: &Self::Request,
+        request: &Self::Request,
+        reply: &Self::Reply,
+    ) -> FollowUp<Self::Request> {
+        match (first, request, reply) {
+            (Either::Left(first), Either::Left(request), Either::Left(reply)) => {
+                A::follow_up(first, request, reply).map(Either::Left)
+            }
+            (Either::Right(first), Either::Right(request), Either::Right(reply)) => {
+                B::follow_up(first, request, reply).map(Either::Right)
+            }
+            // Only a Byzantine server returns a reply of the other service.
+            _ => FollowUp::Done,
+        }
+    }
+
+    fn object_id(request: &Self::Request) -> u64 {
+        match request {
+            Either::Left(request) => A::object_id(request).wrapping_mul(2),
+            Either::Right(request) => B::object_id(request).wrapping_mul(2).wrapping_add(1),
+        }
+    }
+
+    fn fencing_token(request: &Self::Request) -> Option<FencingToken> {
+        match request {
+            Either::Left(request) => A::fencing_token(request),
+            Either::Right(request) => B::fencing_token(request),
+        }
+    }
+
+    fn took_effect(request: &Self::Request, reply: &Self::Reply) -> bool {
+        match (request, reply) {
+            (Either::Left(request), Either::Left(reply)) => A::took_effect(request, reply),
+            (Either::Right(request), Either::Right(reply)) => B::took_effect(request, reply),
+            // A reply of the other service does not belong to this request.
+            _ => false,
+        }
+    }
+}
+
+impl<R> FollowUp<R> {
+    /// Converts the follow-up request, if any, to another type.
+    pub fn map<T>(self, convert: impl FnOnce(R) -> T) -> FollowUp<T> {
+        match self {
+            FollowUp::Done => FollowUp::Done,
+            FollowUp::Next(request) => FollowUp::Next(convert(request)),
+            FollowUp::Retry(request) => FollowUp::Retry(convert(request)),
+        }
+    }
+}

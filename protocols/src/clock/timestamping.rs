@@ -1,0 +1,150 @@
+//! A layer that adds logical timestamps to any broadcast algorithm.
+//!
+//! Source: the update rules of the configured clock (Lamport 1978; Fidge 1988; Mattern 1989; Kulkarni et al. 2014).
+//! Uses any broadcast and provides the same guarantee. A broadcast is a send event: it advances the clock and carries
+//! the new timestamp. A delivery is a receive event.
+//!
+//! Cost: one timestamp per message and no extra messages.
+//!
+//! Model: same as the underlying broadcast.
+//!
+//! Limitations: the clock is not persisted. After a restart, a process's timestamps are inconsistent with those of its
+//! earlier events.
+
+use core::marker::PhantomData;
+
+use abstractions::clock::{Clocked, Indication, Timed};
+use sim_core::kernel::prelude::*;
+
+use super::Clock;
+use crate::multicast::{Broadcast, Deliver, Multicast};
+
+/// The timestamping layer of one process.
+///
+/// If the clock could not have produced a message's timestamp, the layer drops the message and records the mark
+/// `stamp_refused`.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Timestamping<C, P, G> {
+    clock: C,
+    multicast: PhantomData<fn() -> (P, G)>,
+}
+
+impl<C, P, G> Timestamping<C, P, G> {
+    /// Creates the layer with the given clock. All processes must use the same kind of clock.
+    #[must_use]
+    pub const fn new(clock: C) -> Self {
+        Timestamping {
+            clock,
+            multicast: PhantomData,
+        }
+    }
+}
+
+impl<C: Clock, P: Payload, G: Guarantee> Protocol for Timestamping<C, P, G> {
+    type Offers = Clocked<P, C::Time, G>;
+    type Needs = Multicast<Timed<P, C::Time>, G>;
+    type Timer = Never;
+    type Disk = ();
+
+    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+        match event {
+            Event::Boot(_) => (),
+            Event::Request(Broadcast(payload)) => self.on_broadcast(payload, fx),
+            Event::Indication(Deliver { origin, payload }) => self.on_deliver(origin, payload, fx),
+            Event::Timer(never) => match never {},
+        }
+    }
+}
+
+impl<C: Clock, P: Payload, G: Guarantee> Timestamping<C, P, G> {
+    fn on_broadcast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
+        let me = fx.me();
+        let at = self.clock.tick(me, || fx.now());
+        let timed = Timed { at, payload };
+        // Report the send event first, because the lower layer may deliver the message synchronously.
+        fx.indicate(Indication::Cast(timed.clone()));
+        fx.request(Broadcast(timed));
+    }
+
+    fn on_deliver(
+        &mut self,
+        origin: NodeId,
+        timed: Timed<P, C::Time>,
+        fx: &mut impl Effects<Self>,
+    ) {
+        let (me, nodes) = (fx.me(), fx.nodes());
+        let Timed { at: sent, payload } = timed;
+        if !self.clock.is_valid_timestamp(&sent, nodes) {
+            fx.mark("stamp_refused");
+            return;
+        }
+        let timestamp = self.clock.receive(me, &sent, || fx.now());
+        let message = Deliver { origin, payload };
+        fx.indicate(Indication::Delivered {
+            message,
+            timestamp,
+            sent_at: sent,
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clock::{AnyClock, AnyTime, ClockKind, LamportClock, LamportTime};
+    use crate::multicast::BestEffort;
+    use sim_core::kernel::test_harness::TestHarness;
+
+    fn timestamp(count: u64, node: u32) -> LamportTime {
+        let node = NodeId(node);
+        LamportTime { count, node }
+    }
+
+    fn from(origin: u32, at: LamportTime) -> Deliver<Timed<u8, LamportTime>> {
+        Deliver {
+            origin: NodeId(origin),
+            payload: Timed { at, payload: 7 },
+        }
+    }
+
+    #[test]
+    fn broadcast_and_delivery_advance_the_clock() {
+        let mut harness =
+            TestHarness::new(Timestamping::<_, u8, BestEffort>::new(LamportClock::new()));
+        let timed = |at, payload| Timed { at, payload };
+        let sent = harness.boot().request(Broadcast(5)).effects();
+        let first = timed(timestamp(1, 0), 5);
+        assert_eq!(
+            sent,
+            [
+                Effect::Indicate(Indication::Cast(first.clone())),
+                Effect::Request(Broadcast(first))
+            ]
+        );
+        let delivered = harness.indication(from(2, timestamp(4, 2))).effects();
+        let message = Deliver {
+            origin: NodeId(2),
+            payload: 7,
+        };
+        let indication = Indication::Delivered {
+            message,
+            timestamp: timestamp(5, 0),
+            sent_at: timestamp(4, 2),
+        };
+        assert_eq!(delivered, [Effect::Indicate(indication)]);
+    }
+
+    #[test]
+    fn rejects_timestamp_of_another_clock_kind() {
+        let clock = AnyClock::new(ClockKind::Vector);
+        let mut harness = TestHarness::new(Timestamping::<_, u8, BestEffort>::new(clock));
+        let at = AnyTime::Lamport(timestamp(1, 1));
+        let payload = Timed { at, payload: 7 };
+        let origin = NodeId(1);
+        let effects = harness.indication(Deliver { origin, payload }).effects();
+        assert_eq!(
+            (effects, harness.marks()),
+            (alloc::vec![], alloc::vec!["stamp_refused"])
+        );
+    }
+}

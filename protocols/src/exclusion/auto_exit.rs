@@ -1,0 +1,56 @@
+//! A layer that exits the critical section automatically after a fixed hold time.
+//!
+//! The layer runs on top of any mutual exclusion algorithm and provides the same port. It sends no messages.
+
+use core::fmt;
+
+use abstractions::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
+use serde::{Deserialize, Serialize};
+use sim_core::kernel::prelude::*;
+
+/// The timer that fires when the hold time has elapsed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct ExitTimer;
+
+impl fmt::Display for ExitTimer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("leave")
+    }
+}
+
+/// A process that holds the critical section for a fixed time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct AutoExit {
+    /// Time to stay in the critical section, unless the layer above exits earlier.
+    hold_time: SimDuration,
+}
+
+impl AutoExit {
+    /// Creates a layer that exits after `hold_time`, measured on the monotonic clock.
+    #[must_use]
+    pub const fn new(hold_time: SimDuration) -> Self {
+        AutoExit { hold_time }
+    }
+}
+
+impl Protocol for AutoExit {
+    type Offers = Exclusion;
+    type Needs = Exclusion;
+    type Timer = ExitTimer;
+    type Disk = ();
+
+    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+        match event {
+            Event::Boot(_) => (),
+            Event::Request(request) => fx.request(request),
+            Event::Indication(indication) => {
+                match indication {
+                    ExclusionIndication::Entered => fx.arm(ExitTimer, self.hold_time),
+                    ExclusionIndication::Exited => fx.disarm(ExitTimer),
+                }
+                fx.indicate(indication);
+            }
+            Event::Timer(ExitTimer) => fx.request(ExclusionRequest::Exit),
+        }
+    }
+}

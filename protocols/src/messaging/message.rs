@@ -1,0 +1,96 @@
+//! Messages that producers exchange with the broker, with consumers and with transaction participants.
+
+use alloc::vec::Vec;
+use core::fmt;
+
+use abstractions::messaging::{MessageBody, MessageId, Publish, Replay};
+use serde::{Deserialize, Serialize};
+
+use super::transaction::TransactionMessage;
+
+/// A message to or from a producer.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum ProducerMessage {
+    /// Producer to broker: publishes one message.
+    Publish {
+        /// Message ID.
+        id: MessageId,
+        /// Message content.
+        publish: Publish,
+    },
+    /// Producer to broker: requests redelivery of stored messages.
+    Replay {
+        /// ID of this request, from the same sequence as the producer's message IDs.
+        id: MessageId,
+        /// Range of messages to replay.
+        replay: Replay,
+    },
+    /// Broker to producer: a publisher confirm.
+    Confirm {
+        /// ID of the message, batch or replay request.
+        id: MessageId,
+        /// Whether the broker accepted it.
+        status: ConfirmStatus,
+    },
+    /// Producer to broker: publishes a batch, which the broker accepts or rejects as a whole.
+    Batch {
+        /// Batch ID, which is the ID of its first message.
+        id: MessageId,
+        /// Messages and their IDs.
+        messages: Vec<(MessageId, Publish)>,
+    },
+    /// Broker to producer: delivers the reply to a request.
+    Reply {
+        /// Offset of the reply in the broker's store.
+        offset: u64,
+        /// ID of the reply, which is the request's ID with the number of the reply queue.
+        id: MessageId,
+    },
+    /// Producer to broker: acknowledges a reply.
+    Taken {
+        /// Offset of the reply in the broker's store.
+        offset: u64,
+        /// ID of the reply.
+        id: MessageId,
+    },
+    /// Consumer to producer: requests the details of a thin event.
+    Ask(MessageId),
+    /// Producer to consumer: the details of a thin event.
+    Tell(MessageId, MessageBody),
+    /// A two-phase commit message between a producer and a participant.
+    Transaction {
+        /// Event ID, which also identifies the transaction.
+        id: MessageId,
+        /// Two-phase commit message.
+        step: TransactionMessage,
+    },
+}
+
+/// The broker's verdict in a publisher confirm.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum ConfirmStatus {
+    /// The broker has taken responsibility for the message (`basic.ack`).
+    Accepted,
+    /// The broker rejected the message, for example because the queue is full (`basic.nack`).
+    Refused,
+}
+
+impl fmt::Display for ProducerMessage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ProducerMessage::Publish { id, publish } => {
+                write!(f, "Publish{{{id} {}}}", publish.key)
+            }
+            ProducerMessage::Replay { id, replay } => write!(f, "Replay{{{id} {replay}}}"),
+            ProducerMessage::Confirm { id, status } => write!(f, "Confirm{{{id} {status:?}}}"),
+            ProducerMessage::Batch { id, messages } => {
+                write!(f, "Batch{{{id}, {}}}", messages.len())
+            }
+            ProducerMessage::Reply { id, .. } => write!(f, "Reply{{{id}}}"),
+            ProducerMessage::Taken { id, .. } => write!(f, "Taken{{{id}}}"),
+            ProducerMessage::Ask(id) => write!(f, "Ask{{{id}}}"),
+            ProducerMessage::Tell(id, _) => write!(f, "Tell{{{id}}}"),
+            ProducerMessage::Transaction { id, step } => step.fmt_with_id(*id, f),
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! A stream aggregation that counts the processed records per key.
+//!
+//! Source: Wang et al. 2021 ("Consistency and completeness: rethinking distributed stream processing in Apache Kafka").
+//! The counts are correct only if they are updated atomically with the committed offset.
+
+use alloc::collections::BTreeMap;
+use core::fmt;
+
+use serde::{Deserialize, Serialize};
+use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
+
+use crate::messaging::MessageEvent;
+
+/// Record counts by consumer group and key.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct KeyCounts(BTreeMap<(u8, Text), u64>);
+
+/// The number of records with one key that a group has processed so far.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct KeyCount {
+    /// Record key.
+    pub key: Text,
+    /// Number of processed records.
+    pub count: u64,
+    /// Group number, or 0 if there is only one group.
+    pub group: u8,
+}
+
+impl fmt::Display for KeyCount {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} counted {}", self.key, self.count)?;
+        match self.group {
+            0 => Ok(()),
+            group => write!(f, " by group {group}"),
+        }
+    }
+}
+
+impl From<KeyCount> for MessageEvent {
+    fn from(KeyCount { key, count, group }: KeyCount) -> MessageEvent {
+        MessageEvent::Counted { key, count, group }
+    }
+}
+
+impl Disk for KeyCounts {
+    type Write = KeyCount;
+
+    fn apply(&mut self, KeyCount { key, count, group }: KeyCount) {
+        self.0.insert((group, key), count);
+    }
+}
+
+impl KeyCounts {
+    /// Returns an iterator over all counts.
+    pub fn iter(&self) -> impl Iterator<Item = KeyCount> + '_ {
+        let counts = self.0.iter();
+        counts.map(|((group, key), count)| KeyCount {
+            key: key.clone(),
+            count: *count,
+            group: *group,
+        })
+    }
+
+    /// Returns only the counts that change if `group` processes one record for each of `keys`, with their new values.
+    #[must_use]
+    pub fn incremented<'a>(
+        &self,
+        group: u8,
+        keys: impl IntoIterator<Item = &'a Text>,
+    ) -> KeyCounts {
+        let mut changed = BTreeMap::new();
+        for key in keys {
+            let name = (group, key.clone());
+            let known = self.0.get(&name).copied().unwrap_or(0);
+            *changed.entry(name).or_insert(known) += 1;
+        }
+        KeyCounts(changed)
+    }
+}

@@ -1,0 +1,126 @@
+//! Publisher confirms. The broker confirms a message only after the preceding changes are as durable as its settings
+//! require.
+
+use sim_core::kernel::prelude::*;
+
+use super::super::message::ConsumerMessage;
+use super::super::mirror::MirrorMessage;
+use super::super::settings::ConfirmMode;
+use super::super::store::QueueChange;
+use super::{Broker, BrokerTimer};
+use crate::messaging::{ConfirmStatus, Durability, MessageId, ProducerMessage};
+
+impl<Q: AtLeast<FairLoss>> Broker<Q> {
+    /// Applies a change to the queues. Depending on the settings, also persists it, immediately or with the next flush,
+    /// and replicates it to the mirror.
+    pub(super) fn write(&mut self, change: QueueChange, fx: &mut impl Effects<Self>) {
+        match self.settings.flush_interval {
+            Some(flush) => {
+                if self.write_buffer.is_empty() {
+                    fx.arm(BrokerTimer::Flush, flush);
+                }
+                self.write_buffer.push(change.clone());
+            }
+            None if self.settings.durability == Durability::InMemory => (),
+            None => fx.persist(change.clone()),
+        }
+        if let Some(mirror_settings) = self.settings.mirror
+            && fx.me() == mirror_settings.primary
+        {
+            if self.unmirrored.is_empty() {
+                fx.arm(BrokerTimer::Mirror, mirror_settings.retry_interval);
+            }
+            let number = self.store.change_count();
+            self.unmirrored.push_back((number, change.clone()));
+            let change = change.clone();
+            let copy = MirrorMessage::Copy { number, change };
+            fx.send(
+                mirror_settings.mirror,
+                Either::Right(ConsumerMessage::Mirror(copy)),
+            );
+        }
+        self.store.apply(change);
+    }
+
+    /// Persists all buffered changes in one write (group commit) and sends the confirms that were waiting for it.
+    pub(super) fn flush(&mut self, fx: &mut impl Effects<Self>) {
+        fx.persist(QueueChange::Block(core::mem::take(&mut self.write_buffer)));
+        self.send_durable_confirms(fx);
+    }
+
+    /// Returns `true` if the message has reached the stage that the confirm mode requires. A message that has left all
+    /// its queues always qualifies.
+    pub(super) fn can_confirm(&self, id: MessageId) -> bool {
+        let mut waiting = self.store.messages.iter();
+        match self.settings.confirm_mode {
+            ConfirmMode::No | ConfirmMode::UntilAccepted => true,
+            ConfirmMode::UntilDelivered => waiting.all(|(offset, stored)| {
+                stored.id.in_queue(0) != id || self.received.contains(offset)
+            }),
+            ConfirmMode::UntilProcessed => waiting.all(|(_, stored)| stored.id.in_queue(0) != id),
+        }
+    }
+
+    /// Sends a deferred confirm, if it is now due, after a copy of the message has been received or removed from its
+    /// queue.
+    pub(super) fn on_progress(&mut self, copy: MessageId, fx: &mut impl Effects<Self>) {
+        let id = copy.in_queue(0);
+        if matches!(
+            self.settings.confirm_mode,
+            ConfirmMode::UntilDelivered | ConfirmMode::UntilProcessed
+        ) && self.can_confirm(id)
+            && (self.settings.routes.is_none() || self.fully_routed.remove(&id))
+        {
+            self.confirm(id, ConfirmStatus::Accepted, fx);
+        }
+    }
+
+    /// Sends a publisher confirm once all preceding changes are durable.
+    pub(super) fn confirm(
+        &mut self,
+        id: MessageId,
+        status: ConfirmStatus,
+        fx: &mut impl Effects<Self>,
+    ) {
+        self.send_when_durable(ProducerMessage::Confirm { id, status }, id, fx);
+    }
+
+    /// Sends `msg` to the producer of `id` once all preceding changes are durable.
+    pub(super) fn send_when_durable(
+        &mut self,
+        msg: ProducerMessage,
+        id: MessageId,
+        fx: &mut impl Effects<Self>,
+    ) {
+        let changes = self.store.change_count();
+        if changes <= self.durable_changes() {
+            fx.send(id.producer.node, Either::Left(msg));
+        } else {
+            self.unconfirmed.push_back((changes, id, msg));
+        }
+    }
+
+    /// Sends the deferred responses whose preceding changes have become durable.
+    pub(super) fn send_durable_confirms(&mut self, fx: &mut impl Effects<Self>) {
+        let durable_changes = self.durable_changes();
+        let count = self
+            .unconfirmed
+            .partition_point(|(changes, ..)| *changes <= durable_changes);
+        for (_, id, msg) in self.unconfirmed.drain(..count) {
+            fx.send(id.producer.node, Either::Left(msg));
+        }
+    }
+
+    /// Returns the number of changes that are both persisted and mirrored, to the extent that the settings require.
+    /// Returns `u64::MAX` if no change is outstanding.
+    fn durable_changes(&self) -> u64 {
+        let copied = self.unmirrored.front().map(|(number, _)| *number);
+        let written = match self.settings.durability {
+            Durability::OnDisk if !self.write_buffer.is_empty() => {
+                self.store.change_count() - self.write_buffer.len() as u64
+            }
+            _ => u64::MAX,
+        };
+        written.min(copied.unwrap_or(u64::MAX))
+    }
+}

@@ -1,0 +1,231 @@
+//! Publishing: routes incoming messages to queues and enqueues them if the queues have capacity.
+
+use alloc::collections::BTreeMap;
+use alloc::vec;
+use alloc::vec::Vec;
+
+use sim_core::kernel::prelude::*;
+
+use super::super::store::{QueueChange, StoredMessage};
+use super::limits::Usage;
+use super::{Broker, BrokerTimer, queue_index, queue_number};
+use crate::messaging::{
+    ConfirmStatus, MessageEvent, MessageId, MessageProperties, Publish, RemovalReason, Replay,
+};
+
+impl<Q: AtLeast<FairLoss>> Broker<Q> {
+    /// Routes and enqueues a batch. The broker accepts either all its messages or none.
+    pub(super) fn on_publish(
+        &mut self,
+        messages: Vec<(MessageId, Publish)>,
+        fx: &mut impl Effects<Self>,
+    ) -> ConfirmStatus {
+        let mut routed = Vec::new();
+        for (id, publish) in messages {
+            let copies = self.route_copies(id, &publish);
+            if copies.as_ref().is_none_or(Vec::is_empty) {
+                fx.mark("unroutable");
+            }
+            match copies {
+                None => return ConfirmStatus::Refused,
+                Some(copies) => routed.push((copies, publish)),
+            }
+        }
+        self.enqueue_all(&routed, fx)
+    }
+
+    /// Returns the IDs of a message's copies, one per destination queue. Returns `None` if the exchange does not exist,
+    /// or if the message is mandatory and unroutable.
+    pub(super) fn route_copies(&self, id: MessageId, publish: &Publish) -> Option<Vec<MessageId>> {
+        let properties = publish.properties.as_deref();
+        let Some(routes) = &self.settings.routes else {
+            let is_default =
+                |properties: &MessageProperties| properties.exchange.as_str().is_empty();
+            return properties.is_none_or(is_default).then(|| vec![id]);
+        };
+        let queues = routes.route(publish)?.into_iter();
+        let copies: Vec<_> = queues
+            .map(|queue| id.in_queue(queue_number(queue)))
+            .collect();
+        let is_mandatory = properties.is_some_and(|properties| properties.mandatory);
+        (!copies.is_empty() || !is_mandatory).then_some(copies)
+    }
+
+    /// Enqueues all copies of these messages, or none if any queue lacks capacity.
+    fn enqueue_all(
+        &mut self,
+        messages: &[(Vec<MessageId>, Publish)],
+        fx: &mut impl Effects<Self>,
+    ) -> ConfirmStatus {
+        let mut added: BTreeMap<usize, Usage> = BTreeMap::new();
+        for (copies, publish) in messages {
+            for copy in copies.iter().filter(|copy| !self.is_duplicate(**copy)) {
+                *added.entry(queue_index(*copy)).or_default() += self.usage_of(publish);
+            }
+        }
+        let mut added = added.into_iter();
+        if !added.all(|(queue, added)| self.plan_evictions(queue, added).is_some()) {
+            return ConfirmStatus::Refused;
+        }
+        for (copies, publish) in messages {
+            self.enqueue_copies(copies, publish, fx);
+        }
+        ConfirmStatus::Accepted
+    }
+
+    /// Returns `true` if deduplication is enabled and the broker has already accepted this copy.
+    fn is_duplicate(&self, copy: MessageId) -> bool {
+        self.settings.idempotent && self.store.has_accepted(copy)
+    }
+
+    /// Enqueues the copies of a message, except duplicates, and evicts older messages if necessary.
+    pub(super) fn enqueue_copies(
+        &mut self,
+        copies: &[MessageId],
+        publish: &Publish,
+        fx: &mut impl Effects<Self>,
+    ) {
+        let is_known = |copy: &MessageId| self.is_duplicate(*copy);
+        let (known, new): (Vec<MessageId>, Vec<MessageId>) =
+            copies.iter().copied().partition(is_known);
+        let Some(first) = new.first() else {
+            return;
+        };
+        // Report the routing before the write, so that a crash cannot lose the indication.
+        if first.producer.queue > 0 {
+            let id = first.in_queue(0);
+            let mut queues = match known.is_empty() {
+                true => Vec::new(),
+                false => self.queues_with(id),
+            };
+            queues.extend(new.iter().map(|copy| copy.producer.queue));
+            fx.indicate(MessageEvent::Routed { id, queues });
+        }
+        for copy in new {
+            let queue = queue_index(copy);
+            let dropped = self.plan_evictions(queue, self.usage_of(publish));
+            for oldest in dropped.into_iter().flatten() {
+                self.discard(oldest, RemovalReason::Dropped, fx);
+            }
+            let offset = self.store.next_offset();
+            let stored = StoredMessage {
+                id: copy,
+                publish: publish.clone(),
+                expires_at: self.expiry_time(queue, fx),
+                failures: 0,
+            };
+            let delay = publish.properties.as_ref().map(|known| known.delay);
+            let change = match delay.filter(|delay| *delay > SimDuration::ZERO) {
+                Some(delay) => QueueChange::Delayed(stored, fx.now().after(delay)),
+                None => QueueChange::Accepted(stored),
+            };
+            self.write(change, fx);
+            self.add_to_queue(offset, fx);
+        }
+    }
+
+    /// Returns the numbers of the queues that hold a copy of this message.
+    fn queues_with(&self, id: MessageId) -> Vec<u8> {
+        let copies = self.store.messages.values().map(|stored| stored.id);
+        let copies = copies.filter(|copy| copy.in_queue(0) == id);
+        copies.map(|copy| copy.producer.queue).collect()
+    }
+
+    /// Replays dead letters by appending them to their source queues as new messages. Those that do not fit remain dead
+    /// letters.
+    pub(super) fn on_replay(&mut self, id: MessageId, from: u64, fx: &mut impl Effects<Self>) {
+        let copy = |queue| match self.settings.routes {
+            None => id,
+            Some(_) => id.in_queue(queue_number(queue)),
+        };
+        let copies: Vec<MessageId> = (0..self.queues.len()).map(copy).collect();
+        if copies.iter().all(|copy| self.store.has_accepted(*copy)) {
+            return;
+        }
+        fx.indicate(MessageEvent::Replayed(Replay::for_all_groups(from)));
+        for (queue, id) in copies.into_iter().enumerate() {
+            if self.store.has_accepted(id) {
+                continue;
+            }
+            for offset in self.dead_letters_of(queue, from) {
+                let stored = &self.store.messages[&offset];
+                if self.has_capacity(queue, self.usage_of(&stored.publish)) {
+                    self.move_to_queues(offset, &[queue], fx);
+                }
+            }
+            let mut added = Usage::default();
+            let letters = self.store.dead_letters_from(from);
+            let letters =
+                letters.filter(|offset| queue_index(self.store.dead_letters[offset].id) == queue);
+            let letters = letters.take_while(|offset| {
+                added += self.usage_of(&self.store.dead_letters[offset].publish);
+                self.has_capacity(queue, added)
+            });
+            let letters = letters.collect();
+            let (expires_at, first) = (self.expiry_time(queue, fx), self.store.next_offset());
+            self.write(
+                QueueChange::Replayed {
+                    id,
+                    letters,
+                    expires_at,
+                },
+                fx,
+            );
+            for offset in first..self.store.next_offset() {
+                self.add_to_queue(offset, fx);
+            }
+        }
+    }
+
+    /// Returns the offsets, starting at `from`, of the messages that were dead-lettered from `queue` into a
+    /// terminal queue.
+    fn dead_letters_of(&self, queue: usize, from: u64) -> Vec<u64> {
+        let from_here = self.store.source_queues.range(from..);
+        let from_here = from_here.filter(|(_, source)| **source == queue_number(queue));
+        let parked = from_here.map(|(offset, _)| *offset).filter(|offset| {
+            let stored = self.store.messages.get(offset);
+            stored.is_some_and(|stored| self.settings.queues[queue_index(stored.id)].is_terminal())
+        });
+        parked.collect()
+    }
+
+    /// Adds a stored message to its in-memory queue. The message becomes ready after its delivery delay, if it has one.
+    pub(super) fn add_to_queue(&mut self, offset: u64, fx: &mut impl Effects<Self>) {
+        let stored = &self.store.messages[&offset];
+        let load = self.usage_of(&stored.publish);
+        let queue = &mut self.queues[queue_index(stored.id)];
+        queue.insert(offset, load.bytes);
+        match self
+            .store
+            .deliver_at
+            .get(&offset)
+            .map(|due| due.since(fx.now()))
+        {
+            Some(remaining) if remaining > SimDuration::ZERO => {
+                fx.arm(BrokerTimer::Due(offset), remaining)
+            }
+            _ => queue.make_ready(offset, &stored.publish),
+        }
+    }
+
+    /// Returns the expiry time of a message that enters `queue` now, or `None` if the queue has no TTL.
+    pub(super) fn expiry_time(
+        &self,
+        queue: usize,
+        fx: &mut impl Effects<Self>,
+    ) -> Option<LocalTime> {
+        let ttl = self.settings.queues[queue].ttl;
+        ttl.map(|ttl| fx.now().after(ttl))
+    }
+
+    /// Returns the offset of the oldest message in `queue` that no consumer holds.
+    pub(super) fn oldest_undelivered(&self, queue: usize) -> Option<u64> {
+        self.undelivered(queue).next()
+    }
+
+    /// Returns the offsets of the messages in `queue` that no consumer holds, oldest first.
+    pub(super) fn undelivered(&self, queue: usize) -> impl Iterator<Item = u64> + '_ {
+        let offsets = self.queues[queue].offsets().iter().copied();
+        offsets.filter(|offset| !self.unacked.contains_key(offset))
+    }
+}

@@ -1,0 +1,242 @@
+//! Tests for publisher confirms, delayed delivery, heartbeats and mirror failover.
+
+use super::*;
+
+#[test]
+fn delayed_message_is_delivered_when_due() {
+    let mut harness = broker(settings());
+    let delay = SimDuration::from_secs(1);
+    let properties = || MessageProperties {
+        delay,
+        ..MessageProperties::default()
+    };
+    let effects = receive_publish(&mut harness, 0, publish_with("", properties()));
+    assert!(effects.contains(&Effect::Arm(BrokerTimer::Due(0), delay)));
+    assert_eq!(delivered(&effects), []);
+    assert_eq!(
+        delivered(&receive_publish(&mut harness, 1, publish(""))),
+        [(1, 1, 1)]
+    );
+    let due = harness.advance(delay).timer(BrokerTimer::Due(0)).effects();
+    assert_eq!(delivered(&due), [(2, 0, 1)]);
+}
+
+/// A durable queue flushes buffered messages before it confirms them. An in-memory queue confirms them immediately.
+#[test]
+fn group_commit_writes_before_confirming() {
+    let flush = SimDuration::from_millis(100);
+    let blocks = |durability| {
+        let mut harness = broker(BrokerSettings {
+            flush_interval: Some(flush),
+            durability,
+            ..settings()
+        });
+        let first = receive_publish(&mut harness, 0, publish(""));
+        assert!(first.contains(&Effect::Arm(BrokerTimer::Flush, flush)));
+        receive_publish(&mut harness, 1, publish(""));
+        let flushed = harness.timer(BrokerTimer::Flush).effects();
+        let written = Effect::Persist(QueueChange::Block(vec![accepted(0), accepted(1)]));
+        assert_eq!(flushed[0], written);
+        (confirm_status(&first), flushed[1..].len())
+    };
+    assert_eq!(blocks(Durability::OnDisk), (None, 2));
+    let immediate = Some(ConfirmStatus::Accepted);
+    assert_eq!(blocks(Durability::InMemory), (immediate, 0));
+}
+
+fn accepted(number: u32) -> QueueChange {
+    QueueChange::Accepted(StoredMessage {
+        id: id(number),
+        publish: publish(""),
+        expires_at: None,
+        failures: 0,
+    })
+}
+
+/// Consumer 1 holds two messages. Both are redelivered after it misses its heartbeats.
+#[test]
+fn two_missed_heartbeats_requeue_all_unacked_messages() {
+    let heartbeat_interval = Some(SimDuration::from_millis(100));
+    let mut harness = broker(BrokerSettings {
+        heartbeat_interval,
+        prefetch: Some(2),
+        ..settings()
+    });
+    for number in 0..4 {
+        receive_publish(&mut harness, number, publish(""));
+    }
+    for _ in 0..2 {
+        let heartbeats = harness.timer(BrokerTimer::Heartbeat).effects();
+        assert_eq!(heartbeats.len(), 3, "two heartbeats and the next timer");
+        assert_eq!(
+            receive(&mut harness, 2, Either::Right(ConsumerMessage::Alive(0))),
+            []
+        );
+    }
+    let lost = harness.timer(BrokerTimer::Heartbeat).effects();
+    assert_eq!(harness.marks(), ["heartbeat_missed"]);
+    let gone = [0, 2].map(|offset| Effect::Disarm(BrokerTimer::Visible(offset)));
+    assert!(gone.iter().all(|effect| lost.contains(effect)));
+    assert_eq!(
+        delivered(&lost),
+        [],
+        "the other consumer is at its prefetch limit"
+    );
+    assert_eq!(delivered(&receive(&mut harness, 2, ack(1))), [(2, 0, 2)]);
+    let back = receive(&mut harness, 1, Either::Right(ConsumerMessage::Alive(1)));
+    assert_eq!(delivered(&back), [(1, 2, 2)]);
+}
+
+/// Returns whether the broker sends the confirm at each of three stages: when the message is accepted, received and
+/// processed.
+fn confirm_points(confirm_mode: ConfirmMode, transient: bool) -> [bool; 3] {
+    let mut harness = broker(BrokerSettings {
+        confirm_mode,
+        transient,
+        ..settings()
+    });
+    let (offset, id) = (0, id(0));
+    let is_confirmed =
+        |effects: Vec<Effect<B>>| confirm_status(&effects) == Some(ConfirmStatus::Accepted);
+    let received = Either::Right(ConsumerMessage::Received { offset, id });
+    [
+        is_confirmed(receive_publish(&mut harness, 0, publish(""))),
+        is_confirmed(receive(&mut harness, 1, received)),
+        is_confirmed(receive(&mut harness, 1, ack(0))),
+    ]
+}
+
+#[test]
+fn confirm_mode_determines_when_broker_confirms() {
+    for transient in [false, true] {
+        let all = [
+            ConfirmMode::UntilAccepted,
+            ConfirmMode::UntilDelivered,
+            ConfirmMode::UntilProcessed,
+        ];
+        let answered = all.map(|waits| confirm_points(waits, transient));
+        let expected = [
+            [true, false, false],
+            [false, true, false],
+            [false, false, true],
+        ];
+        assert_eq!(answered, expected, "transient: {transient}");
+    }
+}
+
+const RETRY: SimDuration = SimDuration::from_millis(100);
+
+/// Boots `node` as one of a mirrored pair, in which node 0 is the primary and node 4 is the mirror.
+fn mirrored_broker(node: u32) -> TestHarness<B> {
+    let mut harness = TestHarness::new(Broker::new(BrokerSettings {
+        mirror: Some(MirrorSettings {
+            primary: NodeId(0),
+            mirror: NodeId(4),
+            retry_interval: RETRY,
+        }),
+        ..settings()
+    }));
+    harness.as_node(NodeId(node), 5).boot();
+    harness
+}
+
+fn receive_mirror_message(
+    harness: &mut TestHarness<B>,
+    from: u32,
+    msg: MirrorMessage,
+) -> Vec<Effect<B>> {
+    receive(harness, from, Either::Right(ConsumerMessage::Mirror(msg)))
+}
+
+#[test]
+fn primary_confirms_after_mirror_acknowledges() {
+    let mut first = mirrored_broker(0);
+    assert_eq!(
+        confirm_status(&receive_publish(&mut first, 0, publish(""))),
+        None
+    );
+    let copied = receive_mirror_message(&mut first, 4, MirrorMessage::Copied(1));
+    assert_eq!(confirm_status(&copied), Some(ConfirmStatus::Accepted));
+}
+
+#[test]
+fn mirror_takes_over_after_three_missed_pings() {
+    let mut mirror = mirrored_broker(4);
+    let (number, change) = (0, accepted(0));
+    receive_mirror_message(&mut mirror, 0, MirrorMessage::Copy { number, change });
+    for _ in 0..2 {
+        assert_eq!(mirror.timer(BrokerTimer::Mirror).effects().len(), 2);
+    }
+    let taken_over = mirror.timer(BrokerTimer::Mirror).effects();
+    assert_eq!(delivered(&taken_over), [(1, 0, 1)]);
+    let (number, change) = (1, accepted(1));
+    let late = receive_mirror_message(&mut mirror, 0, MirrorMessage::Copy { number, change });
+    let msg = Either::Right(ConsumerMessage::Mirror(MirrorMessage::TakenOver));
+    let to = Group::One(NodeId(0));
+    assert_eq!(late, [Effect::Request(Transmit { to, msg })]);
+}
+
+/// The queue has capacity for only two of the three messages in the batch, unless it drops an older message.
+#[test]
+fn batch_is_accepted_atomically() {
+    let publish_batch = |overflow| {
+        let mut harness = broker(BrokerSettings {
+            limit: messages(4),
+            overflow,
+            queues: one_queue(&[1], None),
+            ..settings()
+        });
+        receive_publish(&mut harness, 0, publish(""));
+        receive_publish(&mut harness, 1, publish(""));
+        let messages = (2..5).map(|number| (id(number), publish(""))).collect();
+        let id = id(2);
+        let batch = Either::Left(ProducerMessage::Batch { id, messages });
+        let effects = receive(&mut harness, PRODUCER.0, batch);
+        (
+            confirm_status(&effects),
+            removals(&effects),
+            harness.layer.depth(),
+        )
+    };
+    let refused = (Some(ConfirmStatus::Refused), vec![], 2);
+    assert_eq!(publish_batch(Overflow::Reject), refused);
+    let dropped = vec![(1, RemovalReason::Dropped)];
+    let taken = (Some(ConfirmStatus::Accepted), dropped, 4);
+    assert_eq!(publish_batch(Overflow::DropOldest), taken);
+}
+
+/// Until the transaction commits, no consumer receives the event and no other message can use its reserved capacity.
+#[test]
+fn prepared_event_reserves_capacity_and_is_not_delivered() {
+    let receive_step = |harness: &mut TestHarness<B>, number, step| {
+        let id = id(number);
+        let msg = Either::Left(ProducerMessage::Transaction { id, step });
+        receive(harness, PRODUCER.0, msg)
+    };
+    let send_step = |step| {
+        let msg = Either::Left(ProducerMessage::Transaction { id: id(0), step });
+        let to = PRODUCER.into();
+        Effect::Request(Transmit { to, msg })
+    };
+    let mut settings = settings();
+    settings.limit = messages(1);
+    for decision in [TransactionOutcome::Commit, TransactionOutcome::Abort] {
+        let mut harness = broker(settings.clone());
+        let prepared = receive_step(&mut harness, 0, TransactionMessage::Prepare(publish("")));
+        assert!(prepared.contains(&send_step(TransactionMessage::Vote(
+            TransactionOutcome::Commit
+        ))));
+        assert_eq!(delivered(&prepared), []);
+        let other = receive_publish(&mut harness, 1, publish(""));
+        assert_eq!(confirm_status(&other), Some(ConfirmStatus::Refused));
+        let decided = receive_step(&mut harness, 0, TransactionMessage::Decision(decision));
+        assert!(decided.contains(&send_step(TransactionMessage::Ack)));
+        let is_delivered = delivered(&decided) == [(1, 0, 1)];
+        assert_eq!(is_delivered, decision == TransactionOutcome::Commit);
+        assert_eq!(
+            receive_step(&mut harness, 0, TransactionMessage::Prepare(publish(""))),
+            [],
+            "a stale Prepare is ignored"
+        );
+    }
+}

@@ -1,0 +1,90 @@
+//! Client requests. A server forwards each local request to the leader, and retries until the request is committed.
+
+use sim_core::kernel::prelude::*;
+
+use super::bug::Bug;
+use super::layer::{Raft, Role};
+use super::log::EntryPayload;
+use super::message::{ClientRequest, Message, Timer};
+
+impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
+    /// Handles a request from the layer above.
+    pub(super) fn on_client_request(
+        &mut self,
+        request: ClientRequest<C>,
+        fx: &mut impl Effects<Self>,
+    ) {
+        if self.pending_requests.is_empty() {
+            fx.arm(Timer::Submit, self.settings.election_timeout_max);
+        }
+        self.pending_requests.push(request.clone());
+        self.forward_to_leader(request, fx);
+    }
+
+    /// Resubmits all pending requests, after a leader change or a timeout.
+    pub(super) fn resubmit_pending(&mut self, fx: &mut impl Effects<Self>) {
+        if self.pending_requests.is_empty() {
+            return;
+        }
+        for request in self.pending_requests.clone() {
+            if !self.is_in_flight(&request) {
+                self.forward_to_leader(request, fx);
+            }
+        }
+        fx.arm(Timer::Submit, self.settings.election_timeout_max);
+    }
+
+    /// Handles a forwarded request. Only the leader acts on it. Other servers can drop it, because the sender retries.
+    pub(super) fn on_submit(&mut self, request: ClientRequest<C>, fx: &mut impl Effects<Self>) {
+        if self.is_leader() && !self.is_in_flight(&request) {
+            self.propose(request, fx);
+        }
+    }
+
+    /// Removes a committed command from the pending requests.
+    pub(super) fn on_command_committed(&mut self, command: &C) {
+        let is_same_command = |request: &ClientRequest<C>| matches!(request, ClientRequest::Command(it) if it == command);
+        self.pending_requests
+            .retain(|request| !is_same_command(request));
+    }
+
+    fn forward_to_leader(&mut self, request: ClientRequest<C>, fx: &mut impl Effects<Self>) {
+        let is_candidate = matches!(
+            self.role,
+            Role::Candidate {
+                started_election: true,
+                ..
+            }
+        );
+        if self.is_leader() || (is_candidate && self.settings.has_bug(Bug::AppendsBeforeElected)) {
+            self.propose(request, fx);
+        } else if let Some(leader) = self.leader_id {
+            fx.send(leader, Message::Submit(request));
+        }
+    }
+
+    fn propose(&mut self, request: ClientRequest<C>, fx: &mut impl Effects<Self>) {
+        match request {
+            ClientRequest::Command(command) => {
+                self.append_entry(EntryPayload::Command(command), fx)
+            }
+            ClientRequest::Add(node) => self.change_membership(node, true, fx),
+            ClientRequest::Remove(node) => self.change_membership(node, false, fx),
+        }
+    }
+
+    /// Returns whether this server is the leader and has the command in its log as an uncommitted entry.
+    fn is_in_flight(&self, request: &ClientRequest<C>) -> bool {
+        let ClientRequest::Command(command) = request else {
+            return false;
+        };
+        let uncommitted = self
+            .persistent
+            .log
+            .entries_after(self.commit_index, u32::MAX);
+        self.is_leader()
+            && uncommitted
+                .iter()
+                .any(|entry| matches!(&entry.payload, EntryPayload::Command(it) if it == command))
+    }
+}

@@ -1,0 +1,352 @@
+//! Declares the `workload` field, and warns about requests and faults that are scheduled after the run ends.
+
+use super::declare_delay::{DISTRIBUTIONS, delay_distribution};
+use super::entry::ConfiguredProtocol;
+use super::nodes::{NodeSet, nodes};
+use super::scenario::{RequestInterval, RequestSchedule, Scenario, WorkloadEntry};
+use super::triggers::TriggerSpec;
+use crate::reader::choices::words;
+use crate::reader::diagnostic::{Code, Diagnostic};
+use crate::reader::fields::{Fields, Notation};
+use crate::reader::forms::{Built, Form, either, list, structure};
+use crate::reader::scalars::{flag, number, quoted, time, time_above_zero, whole};
+use crate::reader::source_span::SourceSpan;
+use crate::reader::vocabulary::{NOTHING, Vocabulary, Word};
+use crate::reader::words::shown;
+use sim_core::kernel::id::NodeId;
+use sim_core::kernel::time::SimDuration;
+use sim_core::sim::Ramp;
+
+/// The descriptions of the operations of the built-in ports. The available names depend on the protocol.
+static OPERATIONS: Vocabulary = Vocabulary {
+    noun: "operation",
+    varies: true,
+    words: &[
+        Word::named("Multicast", "Send a message to the whole group"),
+        Word::named("Send", "Send a message to one node"),
+        Word::named("SendToAll", "Send a separate message to each node"),
+        Word::named("Propose", "Propose a value to be decided"),
+        Word::named("Write", "Write a value to the register"),
+        Word::named("Read", "Read the value of the register"),
+        Word::named("Append", "Append a command to the log"),
+        Word::named("Compact", "Compact the log into a snapshot"),
+        Word::named("Add", "Add a node to the membership"),
+        Word::named("Remove", "Remove a node from the membership"),
+        Word::named("Acquire", "Request the lease"),
+        Word::named("Release", "Release the lease before it expires"),
+        Word::named("Enter", "Request entry to the critical section"),
+        Word::named("Exit", "Exit the critical section early"),
+        Word::named(
+            "Call",
+            "Call a server, which should execute the request once",
+        ),
+        Word::named("Publish", "Publish a message to the broker"),
+        Word::named(
+            "Change",
+            "Change the producer's state and publish the change",
+        ),
+        Word::named(
+            "Replay",
+            "Make the broker redeliver the messages that it retains",
+        ),
+        Word::named(
+            "Retain",
+            "Publish an event that the broker retains for future subscribers",
+        ),
+        Word::named("Subscribe", "Subscribe to topics"),
+        Word::named("Unsubscribe", "Unsubscribe from topics"),
+    ],
+    ..NOTHING
+};
+
+/// The description of the `do` field.
+const OPERATION_DOC: &str = "Operation to request. Operations depend on the protocol; for an example, see `stormglass explain Queue`.";
+
+/// Parses the `do` field of a workload entry. Returns whether it succeeded.
+pub(super) fn operation(f: &mut Fields<'_>, protocol: &mut Box<dyn ConfiguredProtocol>) -> bool {
+    let names = protocol.operations().to_vec();
+    let operation = Built::new(names, Some(&OPERATIONS), |op| {
+        let known = protocol.read_operation(op);
+        if !known {
+            let title = format!("unsupported operation `{}`", shown(op.name()));
+            op.report(Diagnostic::error(Code::S102, op.place(), title));
+        }
+        known
+    });
+    f.field("do", operation.checked(), OPERATION_DOC) == Some(true)
+}
+
+/// Parses the `workload` list.
+pub(super) fn workload(
+    f: &mut Fields<'_>,
+    mut protocol: Option<&mut Box<dyn ConfiguredProtocol>>,
+) -> Vec<WorkloadEntry> {
+    let mut operations = 0;
+    let job = structure(|f| {
+        let schedule = schedule(f);
+        let doc = "Number the repetitions to make each request unique: `hello`, `hello 2` and so on. Requires `every`.";
+        let numbered = !f.has("every") || f.field("numbered", flag().or(true), doc);
+        let doc = "Nodes that issue the request. A random set is sampled once for all repetitions.";
+        let node = f.field("node", nodes(), doc);
+        match &mut protocol {
+            Some(protocol) if !f.describing() => {
+                warn_if_no_node_accepts(f, protocol.as_ref(), &node);
+                operations += usize::from(operation(f, protocol));
+            }
+            // The operation cannot be validated without a protocol.
+            _ => {
+                let notation = Notation::required("an operation of the protocol");
+                f.take("do", notation, OPERATION_DOC);
+            }
+        }
+        WorkloadEntry {
+            schedule,
+            numbered,
+            node,
+            text: String::new(),
+            operation: usize::saturating_sub(operations, 1),
+            span: f.place(),
+        }
+    });
+    let jobs = list(job.called("a workload entry"));
+    let doc = "Client requests, issued once (`at`) or repeatedly (`every`)";
+    let mut jobs = f.field("workload", jobs, doc);
+    for (job, text) in jobs.iter_mut().zip(f.item_lines("workload")) {
+        job.text = text;
+    }
+    jobs
+}
+
+/// Warns if none of the nodes of a workload entry accepts requests.
+fn warn_if_no_node_accepts(f: &mut Fields<'_>, protocol: &dyn ConfiguredProtocol, node: &NodeSet) {
+    let nodes = f.cx.total.borrow().as_ref().map_or(1, |total| total.number);
+    let static_ranges = node.static_ranges(nodes).filter(|_| !f.describing());
+    let accepts = |(first, last): (u32, u32)| {
+        (first..=last).any(|node| protocol.accepts_requests(NodeId(node)))
+    };
+    if static_ranges.is_some_and(|ranges| !ranges.into_iter().any(accepts)) {
+        let diagnostic = Diagnostic::warning(
+            Code::W201,
+            f.place_of("node"),
+            "this workload entry never runs",
+        );
+        f.report(diagnostic.label(describe_roles(protocol, nodes)));
+    }
+}
+
+/// Describes the role of each node in a cluster of size `nodes`, and which role accepts requests.
+fn describe_roles(protocol: &dyn ConfiguredProtocol, nodes: u32) -> String {
+    // Group consecutive nodes that have the same role.
+    let mut groups: Vec<(&str, u32, u32)> = Vec::new();
+    let mut accepting_role = None;
+    for node in 0..nodes {
+        let role = protocol.role(NodeId(node));
+        match groups.last_mut() {
+            Some((known, _, last)) if *known == role => *last = node,
+            _ => groups.push((role, node, node)),
+        }
+        if protocol.accepts_requests(NodeId(node)) {
+            accepting_role = Some(role);
+        }
+    }
+    let description = groups.iter().map(|(role, first, last)| match last - first {
+        0 => format!("node {first} is a {role}"),
+        1 => format!("nodes {first} and {last} are {role}s"),
+        _ => format!("nodes {first} to {last} are {role}s"),
+    });
+    let description = description.collect::<Vec<String>>().join(", ");
+    match accepting_role {
+        None => format!("{description}; none of them accepts requests"),
+        Some(role) => format!("{description}; only {role}s accept requests"),
+    }
+}
+
+fn schedule(f: &mut Fields<'_>) -> RequestSchedule {
+    let at = f.optional("at", time(), "Time since the start of the run");
+    let doc = "Fixed period or distribution of the intervals between requests. Requests after the first are numbered.";
+    let every = f.optional("every", every(), doc);
+    let doc = "Time of the first repeated request or, with a distribution, the start of the first interval. Default: 0s.";
+    let from = f.optional("from", time(), doc);
+    if every.is_some() && from.is_none() && !f.has("from") {
+        f.record("from", quoted(&SimDuration::ZERO));
+    }
+    let ramp = structure(ramp);
+    let doc =
+        "Change the request rate linearly, as in a load test. By default, the rate is constant.";
+    let ramp = f.optional("ramp", ramp, doc);
+    let doc = "Time at which repeated requests stop";
+    let until = f.optional("until", time(), doc);
+    let doc = "Maximum number of repeated requests per node, including the first";
+    let count = f.optional("count", whole(1..=u64::MAX), doc);
+    if !f.describing()
+        && let Some(diagnostic) = validate_schedule(f, every.as_ref(), from, until)
+    {
+        f.report(diagnostic);
+    }
+    match every {
+        Some(every) => RequestSchedule::Repeated {
+            every,
+            ramp,
+            from: from.unwrap_or_default(),
+            until,
+            count,
+        },
+        None => RequestSchedule::Once {
+            at: at.unwrap_or_default(),
+        },
+    }
+}
+
+fn ramp(f: &mut Fields<'_>) -> Ramp {
+    let doc = "Final rate as a multiple of the initial rate. Values below 1 reduce the rate.";
+    let factor = f.field("factor", number(0.0..=1000.0), doc);
+    #[expect(
+        clippy::cast_possible_truncation,
+        clippy::cast_sign_loss,
+        reason = "the factor is between 0 and 1000"
+    )]
+    let permille = (factor * 1_000.0).round() as u32;
+    let over = f.field(
+        "over",
+        time_above_zero(),
+        "Duration of the ramp, starting at `from`",
+    );
+    Ramp { permille, over }
+}
+
+words! {
+    /// The descriptions of delay distributions when they are used as request intervals.
+    INTERVALS: () = {
+        around: "workload: [(every: .., until: \"1s\", node: All, do: Multicast(\"hello\"))]",
+        like: Some(&DISTRIBUTIONS.vocabulary),
+    }
+    /// Constant interval, with the first request at `from`
+    "\"20ms\"" => (),
+    /// Constant interval, with the first request one interval after `from`
+    "Fixed(\"20ms\")" => (),
+    /// Poisson arrivals at each node, as if from many independent clients
+    "Exponential(mean: \"20ms\")" => (),
+}
+
+/// Returns a parser for the interval between requests: either a fixed period or a distribution.
+fn every() -> impl Form<Value = RequestInterval> {
+    let drawn = delay_distribution().map(RequestInterval::Random);
+    either(
+        &INTERVALS.vocabulary,
+        time(),
+        RequestInterval::Period,
+        drawn,
+        |_, name| !name.is_empty(),
+    )
+}
+
+/// Returns whether the interval is always zero. Invalid distributions are reported elsewhere.
+fn is_always_zero(every: &RequestInterval) -> bool {
+    match every {
+        RequestInterval::Period(period) => *period == SimDuration::ZERO,
+        RequestInterval::Random(distribution) => distribution
+            .sampler()
+            .is_ok_and(|distribution| distribution.max() == SimDuration::ZERO),
+    }
+}
+
+/// Validates the timing fields of a workload entry. Returns the first error.
+fn validate_schedule(
+    f: &Fields<'_>,
+    every: Option<&RequestInterval>,
+    from: Option<SimDuration>,
+    until: Option<SimDuration>,
+) -> Option<Diagnostic> {
+    let span = |name| f.place_of(name);
+    match (f.has("at"), f.has("every")) {
+        (false, false) => {
+            let diagnostic = Diagnostic::error(
+                Code::S103,
+                span("at"),
+                "a workload entry requires `at` or `every`",
+            );
+            Some(diagnostic.label("missing start time").help(
+                "add `at: \"1ms\"`, or `every: \"20ms\", until: \"4s\"`",
+                Vec::new(),
+            ))
+        }
+        (true, true) => {
+            let title = "`at` and `every` are mutually exclusive";
+            let diagnostic =
+                Diagnostic::error(Code::S106, span("every"), title).label("specify only one");
+            Some(diagnostic.also(span("at"), "conflicts with this field"))
+        }
+        (true, false) => {
+            let name = ["from", "ramp", "until", "count"]
+                .into_iter()
+                .find(|name| f.has(name))?;
+            let title = format!("`{name}` can be used with `every`, but not with `at`");
+            let diagnostic = Diagnostic::error(Code::S106, span(name), title)
+                .label("this entry does not repeat");
+            Some(diagnostic.also(span("at"), "runs once at this time"))
+        }
+        (false, true) if !f.has("until") && !f.has("count") => {
+            let diagnostic = Diagnostic::error(Code::S103, span("every"), "`until` is missing");
+            Some(
+                diagnostic.label("repeats without a limit").note(
+                    "set `until` to the end time, or `count` to the maximum number of requests per node",
+                ),
+            )
+        }
+        (false, true) if every.is_some_and(is_always_zero) => {
+            let diagnostic =
+                Diagnostic::error(Code::S105, span("every"), "`every` is out of range");
+            Some(diagnostic.label("the interval is always zero, so time would never advance"))
+        }
+        (false, true) if until.is_some_and(|until| until <= from.unwrap_or_default()) => {
+            let diagnostic =
+                Diagnostic::error(Code::S105, span("until"), "this workload entry never runs");
+            Some(diagnostic.label("`until` must be after `from`"))
+        }
+        (false, true) => None,
+    }
+}
+
+/// Warns about workload entries and faults that are scheduled after the run ends.
+pub(super) fn warn_if_after_stop(f: &mut Fields<'_>, scenario: &Scenario, stop: SourceSpan) {
+    let end = scenario.stop.at;
+    let line = f.cx.sources.position(stop).0;
+    let written = f.has("stop");
+    let warning = |subject: &str, when: SimDuration, span: SourceSpan| {
+        let at_line = if written && stop.source == span.source {
+            format!(" (line {line})")
+        } else {
+            String::new()
+        };
+        let title = format!("{subject} at {when}, but the run stops at {end}{at_line}");
+        let diagnostic = Diagnostic::warning(Code::W201, span, title).label("too late");
+        if written {
+            diagnostic.also(stop, format!("the run stops at {end}"))
+        } else {
+            diagnostic
+        }
+    };
+    let mut late = Vec::new();
+    for job in &scenario.workload {
+        let (RequestSchedule::Once { at: begin } | RequestSchedule::Repeated { from: begin, .. }) =
+            job.schedule;
+        if begin > end {
+            late.push(warning(
+                "this workload entry never runs: it starts",
+                begin,
+                job.span,
+            ));
+        }
+    }
+    for fault in &scenario.faults {
+        let begin = match &fault.trigger {
+            Some(TriggerSpec::At(begin) | TriggerSpec::Between(begin, _)) => *begin,
+            Some(TriggerSpec::When(_)) | None => continue,
+        };
+        if begin > end {
+            let subject = format!("this fault never fires: {}", fault.kind.display_name());
+            late.push(warning(&subject, begin, fault.span));
+        }
+    }
+    late.into_iter().for_each(|diagnostic| f.report(diagnostic));
+}

@@ -1,0 +1,388 @@
+//! Parses an assertion: its node scope, its property or mark, and its `where` condition.
+
+use super::vocabulary::AssertionVocabulary;
+use super::{Assertion, AssertionKind};
+use crate::reader::amount::Dimension;
+use crate::reader::context::Context;
+use crate::reader::diagnostic::{Code, Diagnostic};
+use crate::reader::expr::Value;
+use crate::reader::lexemes::{Token, tokens};
+use crate::reader::range::ranges;
+use crate::reader::raw::Raw;
+use crate::reader::source_span::SourceSpan;
+use crate::reader::units::bad_time;
+use crate::stage::NodeScope;
+use sim_core::kernel::id::NodeId;
+use sim_core::kernel::property::PropertyKind;
+use sim_core::kernel::time::SimDuration;
+use std::ops::Range;
+
+/// Maximum number of nodes that the `for nodes` prefixes of all assertions may list in total.
+const ASSERTED_NODES_MAX: u64 = 20_000_000;
+
+/// Parses the assertion `content`, which is the unquoted text of `raw`. Returns `None` after reporting an error.
+pub(in crate::format) fn read(
+    cx: &Context<'_>,
+    raw: Raw<'_>,
+    content: &str,
+    vocabulary: &AssertionVocabulary,
+) -> Option<Assertion> {
+    let (scope, masked) = match node_scope(cx, content) {
+        Ok((scope, end)) => (scope, " ".repeat(end) + &content[end..]),
+        Err((range, label)) => {
+            let place = raw.inside_quotes(content, range.start, range.end);
+            let diagnostic = Diagnostic::error(Code::S132, place, "invalid assertion");
+            cx.report(diagnostic.label(label).note(FORMS));
+            return None;
+        }
+    };
+    let tokens = match tokens(&masked) {
+        Ok(tokens) => tokens,
+        Err(error) => {
+            cx.report_expr(raw, content, 0, error);
+            return None;
+        }
+    };
+    let split = tokens
+        .iter()
+        .position(|(token, _)| *token == Token::Name("where"));
+    let (main, condition) = match split {
+        Some(at) => (&tokens[..at], Some(tokens[at].1.end..content.len())),
+        None => (&tokens[..], None),
+    };
+    let end = split.map_or(content.len(), |at| tokens[at].1.start);
+    let parser = AssertionParser {
+        cx,
+        raw,
+        content,
+        vocabulary,
+        tokens: main,
+        end,
+    };
+    // Parse both the condition and the body before returning, so that errors in both are reported.
+    let condition = match condition {
+        Some(range) => parser.condition(range).map(Some),
+        None => Some(None),
+    };
+    let assertion = parser.body()?;
+    if scope != NodeScope::All && !parser.supports_node_scope(&assertion) {
+        return parser.malformed(
+            &(0..end),
+            "this assertion applies to the whole cluster and cannot be restricted to some nodes",
+        );
+    }
+    if matches!(scope, NodeScope::Most(_)) && parser.is_cross_node(&assertion) {
+        let label = "violations of this property cannot be attributed to a single node; list the nodes explicitly, as in `for \
+            nodes [0, 2..=5]: ..`";
+        return parser.malformed(&(0..end), label);
+    }
+    let text = content[..end].trim().to_owned();
+    Some(Assertion {
+        span: raw.place,
+        text,
+        kind: assertion,
+        scope,
+        condition: condition?,
+    })
+}
+
+/// Parses an optional `for nodes [0, 2..=5]:` or `for 90% of nodes:` prefix. Also returns the byte offset of the
+/// remaining text.
+fn node_scope(
+    cx: &Context<'_>,
+    content: &str,
+) -> Result<(NodeScope, usize), (Range<usize>, String)> {
+    let begin = content.len() - content.trim_start().len();
+    if let Some((share, _)) = content[begin..].split_once("of nodes:")
+        && let Some(share) = share.strip_prefix("for ")
+    {
+        let end = content.len() - content[begin..].len() + "for of nodes:".len() + share.len();
+        let percent = share.trim().strip_suffix('%');
+        let permille = percent.and_then(|percent| permille(percent.trim()));
+        return permille
+            .map(|share| (NodeScope::Most(share), end))
+            .ok_or_else(|| {
+                let label =
+                    "expected a percentage above 0% and up to 100%, as in `for 90% of nodes: ..`";
+                (begin..end, label.to_owned())
+            });
+    }
+    let Some(rest) = content[begin..].strip_prefix("for nodes ") else {
+        return Ok((NodeScope::All, 0));
+    };
+    let Some(colon) = rest.find(':') else {
+        return Err((
+            begin..content.len(),
+            "expected a colon, as in `for nodes [0, 2]: ..`".to_owned(),
+        ));
+    };
+    let start = content.len() - rest.len();
+    let total = cx.total.borrow().as_ref().map(|total| total.number);
+    let exists = |(_, last): &(u64, u64)| total.is_none_or(|total| *last < u64::from(total));
+    let ranges = ranges(&rest[..colon]).filter(|ranges| ranges.iter().all(exists));
+    let Some(mut ranges) = ranges else {
+        let label = "expected existing nodes, as in `[0, 2..=5]`";
+        return Err((start..start + colon, label.to_owned()));
+    };
+    // An unknown cluster size means that an error was already reported. Do not expand the unchecked ranges.
+    if total.is_none() {
+        ranges.clear();
+    }
+    ranges.sort();
+    let (mut nodes, mut next) = (Vec::new(), 0);
+    for (first, last) in ranges {
+        let new = (next.max(first)..=last).filter_map(|node| u32::try_from(node).ok());
+        let count = (last + 1).saturating_sub(next.max(first));
+        if cx.asserted_nodes.get() + count > ASSERTED_NODES_MAX {
+            let label = format!(
+                "`for nodes` lists cover more than {ASSERTED_NODES_MAX} nodes in total; omit the prefix to check all nodes"
+            );
+            return Err((start..start + colon, label));
+        }
+        cx.asserted_nodes.set(cx.asserted_nodes.get() + count);
+        nodes.extend(new.map(NodeId));
+        next = next.max(last + 1);
+    }
+    Ok((NodeScope::Only(nodes), start + colon + 1))
+}
+
+/// Converts a percentage to thousandths. For example, `99.5` becomes 995.
+fn permille(percent: &str) -> Option<u32> {
+    let (whole, tenths) = percent.split_once('.').unwrap_or((percent, "0"));
+    let tenths = tenths.parse().ok().filter(|_| tenths.len() == 1);
+    let (whole, tenths): (u32, u32) = (whole.parse().ok()?, tenths?);
+    let permille = whole.checked_mul(10)?.checked_add(tenths)?;
+    (1..=1_000).contains(&permille).then_some(permille)
+}
+
+pub(super) const FORMS: &str = "expected `always P`, `eventually P within T`, `sometimes P`, `METRIC <= EXPR`, `METRIC after T <= EXPR` or \
+    `recovery(METRIC <= EXPR) <= T`, optionally followed by `where EXPR`";
+
+/// A parser for one assertion.
+pub(super) struct AssertionParser<'a> {
+    pub(super) cx: &'a Context<'a>,
+    pub(super) raw: Raw<'a>,
+    pub(super) content: &'a str,
+    pub(super) vocabulary: &'a AssertionVocabulary,
+    pub(super) tokens: &'a [(Token<'a>, Range<usize>)],
+    /// The byte offset at which the body ends: at `where`, or at the end of the text.
+    pub(super) end: usize,
+}
+
+impl<'a> AssertionParser<'a> {
+    pub(super) fn source_span(&self, range: &Range<usize>) -> SourceSpan {
+        self.raw.inside_quotes(self.content, range.start, range.end)
+    }
+
+    pub(super) fn malformed<T>(&self, range: &Range<usize>, label: impl Into<String>) -> Option<T> {
+        let diagnostic =
+            Diagnostic::error(Code::S132, self.source_span(range), "invalid assertion")
+                .label(label);
+        self.cx.report(diagnostic.note(FORMS));
+        None
+    }
+
+    pub(super) fn name(&self, index: usize) -> Option<(&'a str, Range<usize>)> {
+        match self.tokens.get(index) {
+            Some((Token::Name(name), range)) => Some((name, range.clone())),
+            _ => None,
+        }
+    }
+
+    pub(super) fn range(&self, index: usize) -> Range<usize> {
+        self.tokens
+            .get(index)
+            .map_or(self.end..self.end, |(_, range)| range.clone())
+    }
+
+    fn condition(&self, range: Range<usize>) -> Option<(String, bool)> {
+        let text = self.content[range.clone()].trim();
+        match self
+            .cx
+            .evaluate_part(self.raw, self.content, range.clone())?
+        {
+            Value::Bool(value) => Some((text.to_owned(), value)),
+            _ => {
+                let diagnostic = Diagnostic::error(
+                    Code::S112,
+                    self.source_span(&range),
+                    "`where` requires a Boolean expression",
+                );
+                self.cx.report(diagnostic.label("not a Boolean"));
+                None
+            }
+        }
+    }
+
+    fn body(&self) -> Option<AssertionKind> {
+        let Some((word, _)) = self.name(0) else {
+            return self.malformed(&self.range(0), "expected a keyword or a metric");
+        };
+        match word {
+            "always" | "eventually" | "sometimes" => {}
+            _ => return self.metric(),
+        }
+        let Some((name, range)) = self.name(1) else {
+            return self.malformed(&self.range(1), format!("expected a name after `{word}`"));
+        };
+        let name_of = |name: &str| name.to_owned();
+        match word {
+            "always" => {
+                self.expect_end(2)?;
+                self.property(name, &range, PropertyKind::Safety)?;
+                Some(AssertionKind::Always {
+                    property: name_of(name),
+                })
+            }
+            "sometimes" => {
+                self.expect_end(2)?;
+                self.goal(name, &range)?;
+                Some(AssertionKind::Sometimes {
+                    goal: name_of(name),
+                })
+            }
+            _ => {
+                let property = self.property(name, &range, PropertyKind::Liveness);
+                let Some(("within", word)) = self.name(2) else {
+                    property?;
+                    return self.malformed(&self.range(2), "expected `within` and a duration");
+                };
+                let within = self.duration(word.end..self.end)?;
+                property?;
+                Some(AssertionKind::Eventually {
+                    property: name_of(name),
+                    within,
+                })
+            }
+        }
+    }
+
+    /// Parses the duration in `range`, which may be a literal or an expression.
+    pub(super) fn duration(&self, range: Range<usize>) -> Option<SimDuration> {
+        let text = &self.content[range.clone()];
+        let error = match text.parse() {
+            Ok(span) => return Some(span),
+            Err(_) if self.cx.is_computed(text) => return self.evaluate_duration(range),
+            Err(error) => error,
+        };
+        let lead = text.len() - text.trim_start().len();
+        let start = range.start + lead;
+        let end = start.max(range.start + text.trim_end().len());
+        let mut diagnostic = bad_time(self.source_span(&(start..end)), text, error);
+        // The suggested fix adds quotes, as a field would need. Remove them, because the assertion is already quoted.
+        if let Some((_, edits)) = &mut diagnostic.help {
+            let edits = edits.iter_mut();
+            edits.for_each(|(_, text)| *text = text.replace('"', ""));
+        }
+        self.cx.report(diagnostic);
+        None
+    }
+
+    /// Evaluates the expression in `range` as a duration.
+    pub(super) fn evaluate_duration(&self, range: Range<usize>) -> Option<SimDuration> {
+        let value = self
+            .cx
+            .evaluate_part(self.raw, self.content, range.clone())?;
+        match value {
+            Value::Amount(amount) if amount.dimension == Dimension::Time && amount.value >= 0.0 => {
+                amount.whole().map(SimDuration::from_nanos)
+            }
+            other => self.malformed(&range, format!("expected a duration, found {other}")),
+        }
+    }
+
+    /// Returns whether the assertion can be restricted to some nodes. Invariants cannot because they inspect all nodes,
+    /// and metrics cannot because they are aggregates.
+    fn supports_node_scope(&self, assertion: &AssertionKind) -> bool {
+        match assertion {
+            AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
+                !self.vocabulary.invariants.contains(&property.as_str())
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns whether the property relates several nodes, so that a violation cannot be attributed to one of them.
+    fn is_cross_node(&self, assertion: &AssertionKind) -> bool {
+        match assertion {
+            AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
+                self.vocabulary.cross_node.contains(&property.as_str())
+            }
+            _ => false,
+        }
+    }
+
+    /// Reports an error if there are tokens at or after `index`.
+    fn expect_end(&self, index: usize) -> Option<()> {
+        if index < self.tokens.len() {
+            return self.malformed(
+                &(self.range(index).start..self.tokens.last()?.1.end),
+                "unexpected text after the assertion",
+            );
+        }
+        Some(())
+    }
+
+    fn property(&self, name: &str, range: &Range<usize>, expected: PropertyKind) -> Option<()> {
+        let place = self.source_span(range);
+        let Some(property) = self.vocabulary.property(name) else {
+            let names: Vec<_> = self.vocabulary.property_names().collect();
+            let description = if self.vocabulary.marks.contains(&name) {
+                "a mark, not a property; use it with `sometimes`"
+            } else if self.vocabulary.metric(name).is_some() {
+                "a metric, not a property; compare it with a value"
+            } else {
+                "not a property"
+            };
+            self.cx
+                .report(self.vocabulary.unknown(place, name, description, &names));
+            return None;
+        };
+        if property.kind == expected {
+            return Some(());
+        }
+        let number = if property.number.is_empty() {
+            name
+        } else {
+            property.number
+        };
+        let (title, assertion) = match expected {
+            PropertyKind::Safety => (
+                format!("`{name}` cannot be used with `always`: {number} is a liveness property"),
+                format!("eventually {name} within 1s"),
+            ),
+            PropertyKind::Liveness => (
+                format!("`{name}` cannot be used with `eventually`: {number} is a safety property"),
+                format!("always {name}"),
+            ),
+        };
+        let whole = self.source_span(&(self.tokens.first()?.1.start..self.tokens.last()?.1.end));
+        let diagnostic =
+            Diagnostic::error(Code::S131, whole, title).label("wrong keyword for this property");
+        self.cx.report(diagnostic.help(
+            format!("write `{assertion}`"),
+            vec![(whole.range(), assertion)],
+        ));
+        None
+    }
+
+    fn goal(&self, name: &str, range: &Range<usize>) -> Option<()> {
+        if self.vocabulary.property(name).is_some() || self.vocabulary.marks.contains(&name) {
+            return Some(());
+        }
+        let names: Vec<_> = self
+            .vocabulary
+            .marks
+            .iter()
+            .copied()
+            .chain(self.vocabulary.property_names())
+            .collect();
+        self.cx.report(self.vocabulary.unknown(
+            self.source_span(range),
+            name,
+            "not a mark or property",
+            &names,
+        ));
+        None
+    }
+}

@@ -1,0 +1,109 @@
+//! Source locations in the scenario file and in command-line arguments.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+/// The identifier of a source in [`Sources`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SourceId(u32);
+
+/// A range of bytes in one source, on character boundaries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SourceSpan {
+    /// The source that contains the span.
+    pub source: SourceId,
+    /// Start offset in bytes, inclusive.
+    pub start: usize,
+    /// End offset in bytes, exclusive.
+    pub end: usize,
+}
+
+impl SourceSpan {
+    /// Returns the span as a byte range.
+    #[must_use]
+    pub fn range(self) -> Range<usize> {
+        self.start..self.end
+    }
+}
+
+/// The source texts of a scenario: its file and each command-line override. Clones share the texts.
+#[derive(Clone, Debug, Default)]
+pub struct Sources(Vec<Arc<Source>>);
+
+#[derive(Clone, Debug)]
+struct Source {
+    name: String,
+    text: String,
+}
+
+/// Converts CRLF to LF, so that results do not depend on a file's line endings.
+pub(super) fn normalize_newlines(text: String) -> String {
+    if text.contains('\r') {
+        text.replace("\r\n", "\n")
+    } else {
+        text
+    }
+}
+
+impl Sources {
+    /// Creates an empty set of sources.
+    #[must_use]
+    pub fn new() -> Sources {
+        Sources::default()
+    }
+
+    /// Adds a source under the name shown in diagnostics: a file path or an option such as `--set`.
+    ///
+    /// CRLF line endings are converted to LF.
+    pub fn add(&mut self, name: impl Into<String>, text: impl Into<String>) -> SourceId {
+        let id = SourceId(u32::try_from(self.0.len()).unwrap_or(u32::MAX));
+        self.0.push(Arc::new(Source {
+            name: name.into(),
+            text: normalize_newlines(text.into()),
+        }));
+        id
+    }
+
+    /// Returns the name of a source.
+    #[must_use]
+    pub fn name(&self, id: SourceId) -> &str {
+        self.0.get(id.0 as usize).map_or("", |source| &source.name)
+    }
+
+    /// Returns the text of a source.
+    #[must_use]
+    pub fn text(&self, id: SourceId) -> &str {
+        self.0.get(id.0 as usize).map_or("", |source| &source.text)
+    }
+
+    /// Returns the text of the source with the given name.
+    #[must_use]
+    pub fn named(&self, name: &str) -> Option<&str> {
+        let source = self.0.iter().find(|source| source.name == name)?;
+        Some(&source.text)
+    }
+
+    /// Returns a span that covers a whole source.
+    #[must_use]
+    pub fn whole(&self, source: SourceId) -> SourceSpan {
+        let (start, end) = (0, self.text(source).len());
+        SourceSpan { source, start, end }
+    }
+
+    /// Returns the 1-based line on which a span starts.
+    #[must_use]
+    pub fn line(&self, place: SourceSpan) -> usize {
+        self.position(place).0
+    }
+
+    /// Returns the 1-based line and character column at which a span starts.
+    #[must_use]
+    pub fn position(&self, place: SourceSpan) -> (usize, usize) {
+        let before = self.text(place.source).get(..place.start).unwrap_or("");
+        let line = before.rfind('\n').map_or(0, |at| at + 1);
+        (
+            before.matches('\n').count() + 1,
+            before[line..].chars().count() + 1,
+        )
+    }
+}

@@ -1,0 +1,657 @@
+//! Evaluates the assertions of a scenario and derives the verdict of the run.
+
+use sim_core::kernel::property::{self, Moment, Violation};
+use sim_core::kernel::time::{SimDuration, SimTime};
+use sim_core::sim::{FaultRepair, SimOutcome, StopReason};
+
+use super::breakdown;
+use super::cluster::property_assertions;
+use super::time_series::TimeSeries;
+use super::{Verdict, format_instant};
+use crate::format::{
+    Assertion, AssertionKind, Comparison, FaultKind, MetricExpr, Scenario, SourceSpan, Statistic,
+    StopWhen, Threshold, Timing,
+};
+use crate::metrics::{self, MetricValue};
+
+/// The status of an assertion.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum AssertionStatus {
+    /// The assertion held.
+    Held,
+    /// The assertion was violated.
+    Violated,
+    /// The run ended before the assertion could be decided.
+    Pending,
+    /// The run gave the assertion nothing to check, or did not reach its goal.
+    NotExercised,
+}
+
+impl AssertionStatus {
+    /// Returns the name of the status in JSON output.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            AssertionStatus::Held => "held",
+            AssertionStatus::Violated => "violated",
+            AssertionStatus::Pending => "pending",
+            AssertionStatus::NotExercised => "not_exercised",
+        }
+    }
+}
+
+/// The result of evaluating one assertion.
+#[derive(Clone, Debug)]
+pub struct AssertionResult {
+    /// The source text of the assertion.
+    pub text: String,
+    /// `always`, `eventually`, `sometimes` or `metric`.
+    pub kind: &'static str,
+    /// The name of the property, mark or metric that the assertion refers to.
+    pub subject: String,
+    /// The label of the property in the literature. May be empty.
+    pub label: &'static str,
+    /// A one-sentence definition of the property. Empty for marks and metrics.
+    pub definition: &'static str,
+    /// The status at the end of the run.
+    pub status: AssertionStatus,
+    /// Whether the scenario lists the property in `expect_violation`.
+    pub expects_violation: bool,
+    /// Whether the assertion may remain unsatisfied. This applies to `sometimes` in a run that expects a violation.
+    pub waived: bool,
+    /// A short description of the result, for the report.
+    pub detail: String,
+    /// The violation, if the assertion checks a property that was violated.
+    pub violation: Option<Violation>,
+    /// The event at which the checker reported the violation. `None` if the violation was only detected at the end of
+    /// the run.
+    pub detected_at: Option<Moment>,
+    /// The start and end of the slowest sample, if a duration exceeded its bound. For `virtual_time`, this is the whole
+    /// run.
+    pub slowest: Option<(SimTime, Moment)>,
+    /// The time at which a gauge last left zero and the moment of its peak, if the gauge exceeded its bound.
+    pub peak: Option<(SimTime, Moment)>,
+    /// The explanation of the violation, in causal order.
+    pub explanation: Vec<Reason>,
+    /// The location of the assertion in the scenario file.
+    pub span: SourceSpan,
+}
+
+/// One step of an explanation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reason {
+    /// The number of the event that this step describes, or 0 if it describes no particular event.
+    pub event: u64,
+    /// The description of the step.
+    pub text: String,
+    /// The part of the scenario that caused the step, such as `faults[0]`.
+    pub cause: Option<String>,
+    /// The location of `cause` in the scenario file.
+    pub span: Option<SourceSpan>,
+}
+
+impl AssertionResult {
+    /// Returns the event that made the violation irreversible, or `None` if only a deadline expired.
+    ///
+    /// A safety checker may detect the violation after this event. The linearizability checker, for example, detects it
+    /// only at the end of the run.
+    #[must_use]
+    pub fn violating_event(&self) -> Option<Moment> {
+        let of_safety = self.violation.as_ref().filter(|_| self.kind == "always");
+        self.detected_at
+            .or(of_safety.map(|violation| violation.since))
+    }
+
+    /// Returns whether the assertion was violated, even if the violation was expected.
+    #[must_use]
+    pub fn is_violation(&self) -> bool {
+        self.status == AssertionStatus::Violated
+    }
+
+    /// Returns whether the result is the one that the scenario expects.
+    #[must_use]
+    pub fn is_as_expected(&self) -> bool {
+        match self.status {
+            AssertionStatus::Held => !self.expects_violation,
+            AssertionStatus::Violated => self.expects_violation,
+            AssertionStatus::Pending => false,
+            AssertionStatus::NotExercised => self.waived,
+        }
+    }
+}
+
+/// Evaluates the assertions in order. Skips assertions whose `where` condition is false.
+pub(super) fn evaluate(
+    scenario: &Scenario,
+    outcome: &SimOutcome,
+    time_series: &TimeSeries,
+) -> Vec<AssertionResult> {
+    let property_indices: Vec<usize> = property_assertions(scenario)
+        .map(|(index, ..)| index)
+        .collect();
+    let checked = scenario
+        .expect
+        .iter()
+        .enumerate()
+        .filter(|(_, assertion)| assertion.is_enabled());
+    checked
+        .map(|(index, assertion)| {
+            let verdict = property_indices
+                .iter()
+                .position(|property_indices| *property_indices == index)
+                .and_then(|at| outcome.verdicts.get(at));
+            match &assertion.kind {
+                AssertionKind::Always { property } => {
+                    check_property(scenario, assertion, "always", property, outcome, verdict)
+                }
+                AssertionKind::Eventually { property, .. } => check_property(
+                    scenario,
+                    assertion,
+                    "eventually",
+                    property,
+                    outcome,
+                    verdict,
+                ),
+                AssertionKind::Sometimes { goal } => {
+                    check_sometimes(scenario, assertion, goal, outcome, verdict)
+                }
+                AssertionKind::Metric {
+                    term,
+                    window,
+                    comparison,
+                    bound,
+                    ..
+                } => {
+                    let Some(metrics) = time_series.window(*window) else {
+                        let mut result = empty_result(assertion, "metric", &term.metric);
+                        result.detail =
+                            "not checked: no metric snapshots were taken during this run"
+                                .to_owned();
+                        return result;
+                    };
+                    let value = metrics.figure(term);
+                    // Cutting the run short does not affect a window that has already ended.
+                    let [_, until] = window.bounds();
+                    let is_over = until.is_some_and(|at| SimTime::ZERO.after(at) <= outcome.at);
+                    let truncation =
+                        Truncation::of(scenario, outcome.stop_reason).filter(|_| !is_over);
+                    let trend = truncation.map(|_| Trend::of(term.statistic, value));
+                    let mut result =
+                        check_metric(assertion, &term.metric, value, *comparison, *bound, trend);
+                    let is_upper_bound =
+                        matches!(comparison, Comparison::Less | Comparison::AtMost);
+                    if result.is_violation() && !is_upper_bound {
+                        result
+                            .explanation
+                            .extend(breakdown::failed_calls(&metrics, &term.metric));
+                    }
+                    if result.is_violation() && is_upper_bound && term.kind.is_none() {
+                        result
+                            .explanation
+                            .extend(breakdown::of_count(&metrics, &term.metric));
+                        result.slowest = match term.metric.as_str() {
+                            "virtual_time" => Some((SimTime::ZERO, last_event(outcome))),
+                            metric => metrics.slowest(metric),
+                        };
+                        result.peak = metrics.highest(&term.metric);
+                        if let Some((_, highest)) = result.peak {
+                            let prefix = match term.statistic {
+                                Some(Statistic::Max) => "",
+                                _ => "peak ",
+                            };
+                            let when =
+                                format!(", {prefix}reached at {}", format_instant(highest.at));
+                            result.detail.push_str(&when);
+                        }
+                    }
+                    result
+                }
+                AssertionKind::Recovery {
+                    term,
+                    comparison,
+                    bound,
+                    within,
+                } => {
+                    let is_within_bound = |value| compare(value, *comparison, *bound).0;
+                    let mut result = empty_result(assertion, "metric", &term.metric);
+                    (result.status, result.detail) = check_recovery(
+                        scenario,
+                        outcome,
+                        time_series,
+                        (term, *within),
+                        is_within_bound,
+                    );
+                    result
+                }
+            }
+        })
+        .collect()
+}
+
+/// Returns the last event of a run.
+fn last_event(outcome: &SimOutcome) -> Moment {
+    Moment {
+        at: outcome.at,
+        event: outcome.events,
+    }
+}
+
+/// Checks that a metric recovers within `within` after the last fault ends, and stays within its bound from then on.
+///
+/// The metric is evaluated over consecutive windows of one tenth of `within`.
+fn check_recovery(
+    scenario: &Scenario,
+    outcome: &SimOutcome,
+    time_series: &TimeSeries,
+    (term, within): (&MetricExpr, SimDuration),
+    is_within_bound: impl Fn(MetricValue) -> bool,
+) -> (AssertionStatus, String) {
+    let Some(repair) = outcome.last_repair.filter(|repair| repair.at <= outcome.at) else {
+        let detail = "no fault ended during this run";
+        return (AssertionStatus::NotExercised, detail.to_owned());
+    };
+    let mut bad_until = None;
+    let (mut has_sample, mut last_checked) = (false, repair.at);
+    let length = SimDuration::from_nanos(within.as_nanos() / 10);
+    for (at, metrics) in time_series.windows(repair.at, length) {
+        let count = |name| metrics.get(name).map(MetricValue::number);
+        let value = metrics.figure(term);
+        let is_stalled = match count("pending_calls") {
+            Some(pending) => pending > 0.0 && count("completed_calls") == Some(0.0),
+            // Other ports do not report completions: requests are pending until the first sample.
+            None => value.is_none() && !has_sample && count("requests") > Some(0.0),
+        };
+        // The last window may be too short for anything to complete.
+        if is_stalled && metrics.virtual_time_ns >= length.as_nanos() {
+            (bad_until, last_checked) = (Some(at), at);
+        } else if let Some(value) = value {
+            (has_sample, last_checked) = (true, at);
+            if !is_within_bound(value) {
+                bad_until = Some(at);
+            }
+        }
+    }
+    let after = after_repair(scenario, repair);
+    let elapsed = bad_until.map_or(SimDuration::ZERO, |at| at.since(repair.at));
+    if !has_sample && bad_until.is_none() {
+        return (
+            AssertionStatus::NotExercised,
+            format!("nothing to measure {after}"),
+        );
+    }
+    let status = match elapsed <= within {
+        // The metric may still recover before the deadline.
+        true if bad_until == Some(last_checked) => AssertionStatus::Pending,
+        true => AssertionStatus::Held,
+        false => AssertionStatus::Violated,
+    };
+    let duration = format_duration(nanos(elapsed), within);
+    let detail = match bad_until {
+        Some(at) if at == last_checked => {
+            format!("still not recovered {duration} {after}")
+        }
+        Some(_) => format!("recovered {duration} {after}"),
+        None => format!("recovered immediately {after}"),
+    };
+    (status, detail)
+}
+
+/// Returns a phrase that describes the end of the last fault, such as `after the partition healed`.
+fn after_repair(scenario: &Scenario, repair: FaultRepair) -> String {
+    let number = repair.fault.and_then(|fault| usize::try_from(fault).ok());
+    let Some(fault) = number.and_then(|index| scenario.faults.get(index)) else {
+        return match repair.fault {
+            None if matches!(scenario.timing, Timing::PartiallySynchronous { .. }) => {
+                "after the global stabilization time".to_owned()
+            }
+            _ => "after the last fault ended".to_owned(),
+        };
+    };
+    match &fault.kind {
+        FaultKind::Crash { .. } => "after the last restart".to_owned(),
+        FaultKind::Join { .. } => "after the last node joined".to_owned(),
+        FaultKind::Slow { .. } => "after the node returned to normal speed".to_owned(),
+        FaultKind::SlowDisk { .. } => "after the disk returned to normal speed".to_owned(),
+        FaultKind::FullDisk { .. } => "after disk space became available again".to_owned(),
+        FaultKind::LostWrites { .. } | FaultKind::FailingDisk { .. } => {
+            "after the disk fault ended".to_owned()
+        }
+        kind if kind.nodes().is_none() => "after the partition healed".to_owned(),
+        kind => format!("after the {} fault ended", kind.display_name()),
+    }
+}
+
+/// The reason why a run ended while its results could still change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Truncation {
+    /// The run reached the scenario's stop time before it became idle, so counts could still grow. Anything that had
+    /// not happened by then is treated as never happening.
+    StopTime,
+    /// The run hit an event or memory limit at an arbitrary point. Only results that can no longer change are decided.
+    ResourceLimit,
+}
+
+impl Truncation {
+    fn of(scenario: &Scenario, ended: StopReason) -> Option<Truncation> {
+        match ended {
+            StopReason::Events | StopReason::Memory => Some(Truncation::ResourceLimit),
+            StopReason::Time if scenario.stop.when == StopWhen::Quiescent => {
+                Some(Truncation::StopTime)
+            }
+            StopReason::Time | StopReason::Quiescent | StopReason::Panicked => None,
+        }
+    }
+}
+
+/// Combines the assertion results into the verdict of the run.
+pub(super) fn verdict(scenario: &Scenario, results: &[AssertionResult]) -> Verdict {
+    let verdict_of = |result: &AssertionResult| match result.status {
+        _ if result.is_as_expected() => Verdict::Pass,
+        AssertionStatus::Held | AssertionStatus::Violated => Verdict::Fail,
+        AssertionStatus::Pending | AssertionStatus::NotExercised => Verdict::Inconclusive,
+    };
+    // The run is inconclusive unless every property in `expect_violation` was checked by an assertion.
+    let checked = |name: &String| {
+        results
+            .iter()
+            .any(|result| result.expects_violation && result.subject == *name)
+    };
+    let least = match scenario.expect_violation.iter().all(checked) {
+        true => Verdict::Pass,
+        false => Verdict::Inconclusive,
+    };
+    results.iter().map(verdict_of).fold(least, Verdict::max)
+}
+
+fn empty_result(assertion: &Assertion, kind: &'static str, subject: &str) -> AssertionResult {
+    AssertionResult {
+        text: assertion.text.clone(),
+        kind,
+        subject: subject.to_owned(),
+        label: "",
+        definition: "",
+        status: AssertionStatus::NotExercised,
+        expects_violation: false,
+        waived: false,
+        detail: String::new(),
+        violation: None,
+        detected_at: None,
+        slowest: None,
+        peak: None,
+        explanation: vec![],
+        span: assertion.span,
+    }
+}
+
+fn check_property(
+    scenario: &Scenario,
+    assertion: &Assertion,
+    kind: &'static str,
+    name: &str,
+    outcome: &SimOutcome,
+    verdict: Option<&sim_core::sim::PropertyVerdict>,
+) -> AssertionResult {
+    let mut result = empty_result(assertion, kind, name);
+    let properties = scenario.protocol.properties();
+    if let Some(info) = properties.iter().find(|info| info.name == name) {
+        (result.label, result.definition) = (info.number, info.description);
+    }
+    result.expects_violation = scenario
+        .expect_violation
+        .iter()
+        .any(|expected| expected == name);
+    let Some(verdict) = verdict else {
+        return result;
+    };
+    (result.status, result.detail) = match &verdict.result {
+        property::CheckResult::Held(detail) => {
+            let elapsed = verdict.recovery_time.zip(outcome.last_repair);
+            let elapsed = elapsed.map(|(elapsed, repair)| {
+                let after = after_repair(scenario, repair);
+                format!(", {} {after}", elapsed.rounded())
+            });
+            match Truncation::of(scenario, outcome.stop_reason) {
+                Some(Truncation::ResourceLimit) => {
+                    (AssertionStatus::Pending, format!("{detail} so far"))
+                }
+                Some(Truncation::StopTime) | None => (
+                    AssertionStatus::Held,
+                    format!("{detail}{}", elapsed.unwrap_or_default()),
+                ),
+            }
+        }
+        property::CheckResult::NotExercised => (
+            AssertionStatus::NotExercised,
+            "not exercised in this run".to_owned(),
+        ),
+        property::CheckResult::Measured(_) => (
+            AssertionStatus::NotExercised,
+            "only measures and checks nothing".to_owned(),
+        ),
+        property::CheckResult::Pending(detail) => (AssertionStatus::Pending, detail.clone()),
+        property::CheckResult::Violated(violation) => {
+            result.violation = Some(violation.clone());
+            result.detected_at = verdict.violated_at;
+            let when = match (result.violating_event(), outcome.stop_reason) {
+                (Some(moment), _) => {
+                    format!(
+                        "violated at {} (event {})",
+                        format_instant(moment.at),
+                        moment.event
+                    )
+                }
+                (None, StopReason::Quiescent) => format!(
+                    "violated: still pending when the system went idle at {} (triggered by event {})",
+                    format_instant(outcome.at),
+                    violation.since.event
+                ),
+                (None, _) => format!(
+                    "violated: not satisfied in time (triggered by event {} at {})",
+                    violation.since.event,
+                    format_instant(violation.since.at)
+                ),
+            };
+            (AssertionStatus::Violated, when)
+        }
+    };
+    result
+}
+
+fn check_sometimes(
+    scenario: &Scenario,
+    assertion: &Assertion,
+    goal: &str,
+    outcome: &SimOutcome,
+    verdict: Option<&sim_core::sim::PropertyVerdict>,
+) -> AssertionResult {
+    let mut result = empty_result(assertion, "sometimes", goal);
+    let expected = |other: &&Assertion| {
+        other.is_enabled() && refers_to_any(&other.kind, &scenario.expect_violation)
+    };
+    result.waived = scenario.expect.iter().any(|other| expected(&other));
+    (result.status, result.detail) = match (
+        outcome.marks.get(goal),
+        verdict.map(|verdict| &verdict.result),
+    ) {
+        (Some(mark), _) => {
+            let (at, node, event) = (format_instant(mark.first.at), mark.node.0, mark.first.event);
+            (
+                AssertionStatus::Held,
+                format!("first occurred at {at} on node {node} (event {event})"),
+            )
+        }
+        (None, Some(property::CheckResult::Held(detail))) => {
+            (AssertionStatus::Held, detail.clone())
+        }
+        (None, Some(property::CheckResult::Pending(detail))) => {
+            (AssertionStatus::Pending, detail.clone())
+        }
+        (None, Some(property::CheckResult::Violated(violation))) => {
+            (AssertionStatus::NotExercised, violation.message.clone())
+        }
+        (None, _) => (
+            AssertionStatus::NotExercised,
+            "never occurred in this run".to_owned(),
+        ),
+    };
+    result
+}
+
+/// Returns whether the assertion refers to one of `properties`.
+fn refers_to_any(sentence: &AssertionKind, properties: &[String]) -> bool {
+    match sentence {
+        AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
+            properties.contains(property)
+        }
+        AssertionKind::Sometimes { .. }
+        | AssertionKind::Metric { .. }
+        | AssertionKind::Recovery { .. } => false,
+    }
+}
+
+/// Rounds `value` to three significant digits, or to more if the result would otherwise compare differently with one
+/// of the `limits`.
+fn round_for_comparison(value: f64, limits: &[f64]) -> f64 {
+    let compares_alike = |rounded: &f64| {
+        limits
+            .iter()
+            .all(|limit| rounded.partial_cmp(limit) == value.partial_cmp(limit))
+    };
+    (2..16_usize)
+        .filter_map(|decimals| format!("{value:.decimals$e}").parse::<f64>().ok())
+        .find(compares_alike)
+        .unwrap_or(value)
+}
+
+/// Formats a duration in nanoseconds with enough digits to compare it with `bound`: `1.82s`, or `9.001ms` if the
+/// bound is `9ms`.
+fn format_duration(ns: f64, bound: SimDuration) -> String {
+    let (unit, name) = [(1e9, "s"), (1e6, "ms"), (1e3, "us")]
+        .into_iter()
+        .find(|(unit, _)| ns >= *unit)
+        .unwrap_or((1.0, "ns"));
+    let rounded = round_for_comparison(ns / unit, &[nanos(bound) / unit]);
+    format!("{rounded}{name}")
+}
+
+#[expect(
+    clippy::cast_precision_loss,
+    reason = "scenario durations are far below 2^53 ns, which is 104 days"
+)]
+fn nanos(time: SimDuration) -> f64 {
+    time.as_nanos() as f64
+}
+
+/// The direction in which a metric could change if a truncated run continued.
+#[derive(Clone, Copy)]
+enum Trend {
+    /// The value can only increase, like a count or a maximum.
+    Increasing,
+    /// The value can only decrease, like a minimum.
+    Decreasing,
+    /// The value can increase or decrease, like a ratio or a mean.
+    Either,
+}
+
+impl Trend {
+    fn of(statistic: Option<Statistic>, value: Option<MetricValue>) -> Trend {
+        match (statistic, value) {
+            (Some(Statistic::Max), _) => Trend::Increasing,
+            (Some(Statistic::Min), _) => Trend::Decreasing,
+            (Some(Statistic::Mean | Statistic::Percentile(_)), _) => Trend::Either,
+            (None, Some(MetricValue::Ratio(..))) => Trend::Either,
+            (None, _) => Trend::Increasing,
+        }
+    }
+
+    /// Returns whether the result of the comparison could still change.
+    fn may_change(self, comparison: Comparison, left: f64, right: f64) -> bool {
+        let equal = matches!(comparison, Comparison::Equal | Comparison::NotEqual);
+        let now = comparison.holds(&left, &right);
+        match self {
+            Trend::Either => true,
+            Trend::Increasing if equal => left <= right,
+            Trend::Decreasing if equal => left >= right,
+            Trend::Increasing => comparison.holds(&f64::MAX, &right) != now,
+            Trend::Decreasing => comparison.holds(&0.0, &right) != now,
+        }
+    }
+}
+
+/// Compares a value with its bound. Returns whether the comparison holds, and both operands as numbers and as strings.
+fn compare(
+    value: MetricValue,
+    comparison: Comparison,
+    bound: Threshold,
+) -> (bool, [f64; 2], [String; 2]) {
+    let left = value.number();
+    let (right, texts) = match (bound, value) {
+        (Threshold::Time(bound), _) => (
+            nanos(bound),
+            [format_duration(left, bound), bound.to_string()],
+        ),
+        (Threshold::Number(bound), MetricValue::Whole(_)) => {
+            (bound, [value.to_string(), bound.to_string()])
+        }
+        (Threshold::Number(bound), MetricValue::Ratio(..)) => {
+            // A success ratio of 0.9999 must not be printed as 1.
+            let rounded = round_for_comparison(left, &[bound, 1.0]);
+            (bound, [rounded.to_string(), bound.to_string()])
+        }
+    };
+    (comparison.holds(&left, &right), [left, right], texts)
+}
+
+fn check_metric(
+    assertion: &Assertion,
+    metric: &str,
+    value: Option<MetricValue>,
+    comparison: Comparison,
+    bound: Threshold,
+    trend: Option<Trend>,
+) -> AssertionResult {
+    let mut result = empty_result(assertion, "metric", metric);
+    let Some(value) = value else {
+        result.detail = metrics::absent(metric).to_owned();
+        return result;
+    };
+    let (holds, [left, right], [measured, bound]) = compare(value, comparison, bound);
+    let sign = comparison.symbol();
+    // In a truncated run, the result is pending if the rest of the run could change it.
+    let is_pending = trend.is_some_and(|trend| trend.may_change(comparison, left, right));
+    (result.status, result.detail) = match (is_pending, holds) {
+        (true, _) => (
+            AssertionStatus::Pending,
+            format!("{measured} so far, expected {sign} {bound}"),
+        ),
+        (false, true) => (AssertionStatus::Held, format!("{measured} {sign} {bound}")),
+        (false, false) => (
+            AssertionStatus::Violated,
+            format!("{measured} is not {sign} {bound}"),
+        ),
+    };
+    result
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{SimDuration, format_duration, round_for_comparison};
+
+    #[test]
+    fn durations_have_three_significant_digits() {
+        let bound = SimDuration::from_millis(9);
+        assert_eq!(format_duration(1_823_958_535.0, bound), "1.82s");
+        assert_eq!(format_duration(9_348_899.0, bound), "9.35ms");
+        assert_eq!(format_duration(70_000_000.0, bound), "70ms");
+    }
+
+    #[test]
+    fn rounding_preserves_comparison_with_bound() {
+        let bound = SimDuration::from_millis(9);
+        assert_eq!(format_duration(9_000_001.0, bound), "9.000001ms");
+        assert_eq!(format_duration(8_999_600.0, bound), "8.9996ms");
+        assert_eq!(format_duration(9_000_000.0, bound), "9ms");
+        let ratio = round_for_comparison(0.989_96, &[0.99]);
+        assert_eq!(ratio.to_string(), "0.98996");
+    }
+}

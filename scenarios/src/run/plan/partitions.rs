@@ -1,0 +1,66 @@
+//! The node groups of network partitions, for display in the trace viewer.
+
+use sim_core::kernel::id::NodeId;
+use sim_core::sim::{Action, NetworkPartition};
+
+use super::faults::faults;
+use crate::format::Scenario;
+
+/// The groups of a network partition. Nodes in different groups cannot communicate.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PartitionLayout {
+    /// The fault number that identifies the partition in a trace.
+    pub fault: u32,
+    /// The group of each node, or `None` for a node that can reach all others. Empty if the partition has no disjoint
+    /// groups, as in a majority ring.
+    pub groups: Vec<Option<u32>>,
+    /// Whether only messages from group 0 to group 1 are blocked.
+    pub one_way: bool,
+}
+
+/// Returns all partitions of a scenario, ordered by fault number.
+pub(in crate::run) fn partition_layouts(scenario: &Scenario) -> Vec<PartitionLayout> {
+    let all = faults(scenario).list.into_iter();
+    all.filter_map(|fault| match fault.action {
+        Action::Partition { partition, .. } => Some(PartitionLayout {
+            fault: fault.number,
+            groups: groups(&partition, scenario.nodes),
+            one_way: matches!(partition, NetworkPartition::OneWay(..)),
+        }),
+        _ => None,
+    })
+    .collect()
+}
+
+fn groups(cut: &NetworkPartition, nodes: u32) -> Vec<Option<u32>> {
+    let all = (0..nodes).map(NodeId);
+    match cut {
+        NetworkPartition::Groups(of) => all
+            .map(|node| Some(of[node.index()]).filter(|group| *group != u32::MAX))
+            .collect(),
+        NetworkPartition::OneWay(from, to) => all
+            .map(|node| match (from.contains(node), to.contains(node)) {
+                (true, false) => Some(0),
+                (false, true) => Some(1),
+                _ => None,
+            })
+            .collect(),
+        NetworkPartition::Isolated(isolated) => {
+            // The connected nodes form group 0, and each isolated node forms its own group.
+            let mut last = 0;
+            let mut next_group = || {
+                last += 1;
+                last
+            };
+            all.map(|node| {
+                Some(if isolated.contains(node) {
+                    next_group()
+                } else {
+                    0
+                })
+            })
+            .collect()
+        }
+        NetworkPartition::MajorityRing(_) => Vec::new(),
+    }
+}

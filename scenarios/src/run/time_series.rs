@@ -1,0 +1,213 @@
+//! Metric snapshots taken during a run.
+//!
+//! Some snapshots are taken at times that assertions specify, as in `success_ratio after 20s`. Others are taken at a
+//! regular interval, for charts and for measuring recovery from faults. The length of a run is not known in advance, so
+//! the interval starts short and doubles whenever there are too many snapshots. This limits a run of any length to a
+//! few hundred snapshots.
+
+use sim_core::kernel::time::{SimDuration, SimTime};
+use sim_core::sim::{AnyEngine, MetricsSnapshot};
+
+use crate::format::{AssertionKind, Scenario, TimeWindow};
+use crate::metrics::{MEMORY, Metrics};
+
+/// The initial interval between periodic snapshots.
+const INITIAL_INTERVAL: SimDuration = SimDuration::from_micros(100);
+/// Maximum number of periodic snapshots before they are downsampled.
+const SNAPSHOTS_MAX: usize = 400;
+
+/// A sampler that takes metric snapshots during a run.
+#[derive(Debug, Default)]
+pub(super) struct MetricSampler {
+    /// The times at which assertions require a snapshot, in ascending order.
+    required_times: Vec<SimTime>,
+    /// The interval between periodic snapshots, if they are enabled.
+    interval: Option<SimDuration>,
+    snapshots: Vec<MetricSnapshot>,
+}
+
+#[derive(Debug)]
+struct MetricSnapshot {
+    reading: MetricsSnapshot,
+    /// Whether an assertion requires a snapshot at exactly this time.
+    is_required: bool,
+}
+
+impl MetricSampler {
+    /// Creates a sampler for the snapshots that the assertions require. `periodic` forces periodic snapshots.
+    pub(super) fn of(scenario: &Scenario, periodic: bool) -> MetricSampler {
+        let enabled = scenario.expect.iter().filter(|one| one.is_enabled());
+        // Memory usage is measured only when a snapshot is taken.
+        let (mut required_times, mut steps) =
+            (Vec::new(), periodic || scenario.uses_metric(MEMORY.name));
+        for assertion in enabled {
+            match &assertion.kind {
+                AssertionKind::Metric { window, .. } => {
+                    let ends = window.bounds();
+                    required_times
+                        .extend(ends.into_iter().flatten().map(|at| SimTime::ZERO.after(at)));
+                }
+                AssertionKind::Recovery { .. } => steps = true,
+                _ => (),
+            }
+        }
+        required_times.sort();
+        required_times.dedup();
+        MetricSampler {
+            required_times,
+            interval: steps.then_some(INITIAL_INTERVAL),
+            snapshots: Vec::new(),
+        }
+    }
+
+    /// Advances the engine through all snapshot times and takes a snapshot at each one.
+    pub(super) fn sample_run(&mut self, engine: &mut AnyEngine<'_>) {
+        while let Some((at, required)) = self.next() {
+            if !engine.run_until(at) {
+                return;
+            }
+            let reading = engine.snapshot(at);
+            self.snapshots.push(MetricSnapshot {
+                reading,
+                is_required: required,
+            });
+            self.downsample();
+        }
+    }
+
+    /// Returns the time of the next snapshot, and whether an assertion requires it.
+    fn next(&self) -> Option<(SimTime, bool)> {
+        let last = self.snapshots.last().map(|snapshot| snapshot.reading.at);
+        let is_ahead = |at: &&SimTime| last.is_none_or(|last| **at > last);
+        let required = self.required_times.iter().find(is_ahead).copied();
+        let regular = self.interval.map(|interval| {
+            let steps = last.map_or(0, |last| last.as_nanos() / interval.as_nanos());
+            SimTime::ZERO.after(interval.saturating_mul(steps + 1))
+        });
+        let at = required.into_iter().chain(regular).min()?;
+        Some((at, required == Some(at)))
+    }
+
+    /// If there are too many snapshots, doubles the interval and drops the periodic snapshots that are not aligned to
+    /// it.
+    fn downsample(&mut self) {
+        let regular = self
+            .snapshots
+            .iter()
+            .filter(|snapshot| !snapshot.is_required)
+            .count();
+        let Some(interval) = self.interval.filter(|_| regular > SNAPSHOTS_MAX) else {
+            return;
+        };
+        let interval = interval.saturating_mul(2);
+        self.interval = Some(interval);
+        let mut kept: Vec<MetricSnapshot> = Vec::with_capacity(self.snapshots.len());
+        for mut snapshot in self.snapshots.drain(..) {
+            if let Some(dropped) = kept.pop_if(|last| {
+                !last.is_required
+                    && !last
+                        .reading
+                        .at
+                        .as_nanos()
+                        .is_multiple_of(interval.as_nanos())
+            }) {
+                merge_gauges(&mut snapshot.reading.gauges, dropped.reading.gauges);
+            }
+            kept.push(snapshot);
+        }
+        self.snapshots = kept;
+    }
+
+    /// Builds the time series from the snapshots and the final metrics of the run.
+    pub(super) fn finish(self, scenario: &Scenario, end: Metrics) -> TimeSeries {
+        let metrics = |snapshot: MetricSnapshot| {
+            let of_port = scenario.protocol.metrics();
+            let moment = snapshot.reading.at;
+            let values = Metrics::so_far(snapshot.reading, scenario.nodes, of_port);
+            (moment, values)
+        };
+        let mut snapshots: Vec<_> = self.snapshots.into_iter().map(metrics).collect();
+        snapshots.push((SimTime::from_nanos(end.virtual_time_ns), end));
+        TimeSeries { snapshots }
+    }
+}
+
+type Gauges = Vec<(&'static str, sim_core::sim::GaugeStats)>;
+
+/// Merges the gauge statistics of the preceding window into those of the following window.
+fn merge_gauges(gauges: &mut Gauges, before: Gauges) {
+    for (name, mut gauge) in before {
+        match gauges.iter_mut().find(|(known, _)| *known == name) {
+            Some((_, next)) => {
+                gauge.extend(next);
+                *next = gauge;
+            }
+            None => gauges.push((name, gauge)),
+        }
+    }
+}
+
+/// The metrics of a run at a sequence of times, the last of which is the end of the run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TimeSeries {
+    snapshots: Vec<(SimTime, Metrics)>,
+}
+
+impl TimeSeries {
+    /// Returns the metrics of the whole run.
+    pub(super) fn total(&self) -> Metrics {
+        self.between(None, None)
+    }
+
+    /// Returns the metrics of a time window. Any part of the window after the end of the run counts as empty.
+    ///
+    /// Returns `None` if no snapshot was taken at a boundary of the window, as in a real-time run.
+    pub(super) fn window(&self, window: TimeWindow) -> Option<Metrics> {
+        let [from, to] = window.bounds().map(|at| Some(SimTime::ZERO.after(at?)));
+        let (end, _) = self.snapshots.last()?;
+        let is_known =
+            |at: SimTime| at >= *end || self.snapshots.iter().any(|(read, _)| *read == at);
+        let are_known = from.into_iter().chain(to).all(is_known);
+        are_known.then(|| self.between(from, to))
+    }
+
+    fn between(&self, from: Option<SimTime>, to: Option<SimTime>) -> Metrics {
+        let last = self.snapshots.len() - 1;
+        let index = |at: SimTime| {
+            let found = self.snapshots.iter().position(|(read, _)| *read >= at);
+            found.unwrap_or(last)
+        };
+        let (from, to) = (from.map(index), to.map_or(last, index));
+        let mut values = self.snapshots[to].1.clone();
+        let first = from.map_or(0, |from| from + 1);
+        for (_, earlier) in self.snapshots[first.min(to)..to].iter().rev() {
+            merge_gauges(&mut values.levels, earlier.levels.clone());
+        }
+        match from {
+            // The run ended before the window began, so no gauge changed.
+            Some(from) if from >= to => {
+                values.levels.clear();
+                values.since(&self.snapshots[from].1)
+            }
+            Some(from) => values.since(&self.snapshots[from].1),
+            None => values,
+        }
+    }
+
+    /// Returns the end time and the metrics of each consecutive window from `since` on.
+    ///
+    /// Every window except the last is at least `length` long.
+    pub fn windows(&self, since: SimTime, length: SimDuration) -> Vec<(SimTime, Metrics)> {
+        let mut begin = since;
+        let mut all = Vec::new();
+        for (index, (at, _)) in self.snapshots.iter().enumerate() {
+            let is_last = index + 1 == self.snapshots.len();
+            if *at > begin && (is_last || at.since(begin) >= length) {
+                let from = (begin > SimTime::ZERO).then_some(begin);
+                all.push((*at, self.between(from, Some(*at))));
+                begin = *at;
+            }
+        }
+        all
+    }
+}

@@ -1,0 +1,59 @@
+//! Profiles a baseline run without injected faults: the timer durations, which set the protocol's time scale, and the
+//! message kinds on the network.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
+
+use sim_core::kernel::time::SimDuration;
+use sim_core::sim::MessageScript;
+use sim_core::trace::{TraceEvent, TraceEventKind, TraceSink};
+
+/// Maximum number of timer kinds, and of message kinds, to track.
+const KINDS_MAX: usize = 64;
+
+/// A trace sink that collects the shortest and longest duration of each timer kind, and the kinds of sent messages.
+#[derive(Default)]
+pub(super) struct Baseline {
+    timers: BTreeMap<String, (SimDuration, SimDuration)>,
+    messages: BTreeSet<String>,
+}
+
+impl Baseline {
+    /// Returns the nonzero timer durations, and the message kinds as they appear in `network.late` and
+    /// `network.deliver`.
+    pub(super) fn into_timers_and_messages(self) -> (Vec<SimDuration>, Vec<String>) {
+        let ends = self.timers.into_values();
+        let ends = ends.flat_map(|(min, max)| [min, max]);
+        let timers = ends
+            .filter(|duration| *duration > SimDuration::ZERO)
+            .collect();
+        (timers, self.messages.into_iter().collect())
+    }
+}
+
+impl TraceSink for Baseline {
+    fn write_chunk(&mut self, records: &[TraceEvent], texts: &[String]) -> ControlFlow<()> {
+        for record in records {
+            match record.what {
+                TraceEventKind::Arm(text, duration) => {
+                    let kind = MessageScript::kind(&texts[text.0 as usize]);
+                    if let Some((min, max)) = self.timers.get_mut(kind) {
+                        (*min, *max) = (duration.min(*min), duration.max(*max));
+                    } else if self.timers.len() < KINDS_MAX {
+                        self.timers.insert(kind.to_owned(), (duration, duration));
+                    }
+                }
+                TraceEventKind::Send { to, text, .. } if to != record.node => {
+                    let kind = MessageScript::kind(&texts[text.0 as usize]);
+                    if !self.messages.contains(kind) && self.messages.len() < KINDS_MAX {
+                        self.messages.insert(kind.to_owned());
+                    }
+                }
+                _ => {}
+            }
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn finish(&mut self, _: u64) {}
+}

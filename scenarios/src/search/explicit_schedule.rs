@@ -1,0 +1,415 @@
+//! Shrinks failures using an explicit schedule of message deliveries and timer firings, which does not depend on
+//! randomness.
+//!
+//! Many events in a run only suppress other events. For example, a leader's heartbeats postpone the next election. Few
+//! events can therefore be removed while timers fire on their own. Once every timer firing is scheduled explicitly, all
+//! events that the failure does not need can be removed. Scott et al. (2016) control the timers of real systems in the
+//! same way.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use sim_core::kernel::id::NodeId;
+use sim_core::kernel::time::SimDuration;
+use sim_core::trace::{Trace, TraceEvent, TraceEventKind};
+
+use super::requests::{expand_workload, redirect_request};
+use super::schedule::{EditedSchedule, RunSchedule};
+use super::shrink::Shrinker;
+use crate::format::{Scenario, TraceLevel as Level};
+use crate::reader::resolved::RonValue;
+
+/// Maximum number of steps in an explicit schedule.
+const STEPS_MAX: usize = 20_000;
+
+/// The run budget of the first attempt to shrink a schedule.
+const FIRST_ATTEMPT_RUNS: u64 = 600;
+
+/// Maximum number of steps that may remain after the first attempt. A longer schedule is abandoned.
+const FIRST_ATTEMPT_STEPS_MAX: usize = 400;
+
+/// Maximum number of steps for which all pairs of steps are removed.
+const PAIRS_MAX: usize = 24;
+
+/// Maximum number of steps for which deliveries are replaced with alternative events.
+const REPLACEMENT_STEPS_MAX: usize = 48;
+
+/// The factor by which an explicit schedule can be stretched, so that longer timers also have time to fire.
+pub(super) const STRETCH_FACTOR: u64 = 4;
+
+/// The faults that are kept in an explicit schedule because they do more than delay events. Pure delays are captured by
+/// the event times.
+const PRESERVED_FAULTS: [&str; 9] = [
+    "Leave",
+    "Join",
+    "Churn",
+    "Byzantine",
+    "LostWrites",
+    "TornWrite",
+    "FullDisk",
+    "FailingDisk",
+    "Skew",
+];
+
+impl Shrinker<'_> {
+    /// Runs a scenario and returns its schedule up to the violation, its trace and the violating event.
+    ///
+    /// Returns `None` if the schedule is too long or no event caused the failure. An explicit schedule could violate
+    /// liveness trivially by delivering no messages.
+    fn record_schedule(&mut self, scenario: &mut Scenario) -> Option<(RunSchedule, Trace, u64)> {
+        scenario.trace = Level::Full;
+        let run = self.run(scenario, true)?;
+        let until = self.violation_moment(&run)?.event;
+        let trace = run.trace?;
+        let schedule = RunSchedule::of(&trace, until);
+        (schedule.len() <= STEPS_MAX).then_some((schedule, trace, until))
+    }
+
+    /// Lists all deliveries before the violation in `network.deliver`. Returns `None` if the failure disappears.
+    ///
+    /// Without times, the listed messages use the network's latency.
+    fn with_explicit_deliveries(&mut self, tree: &RonValue, with_times: bool) -> Option<RonValue> {
+        let mut scenario = self.loader.read(tree)?;
+        let (schedule, ..) = self.record_schedule(&mut scenario)?;
+        let mut messages = schedule.without(&BTreeSet::new(), 1).messages;
+        if let RonValue::List(messages) = &mut messages
+            && !with_times
+        {
+            for message in messages {
+                let text = message.line();
+                let text = text.trim_matches('"');
+                *message = RonValue::text(text.split(" at ").next().unwrap_or(text));
+            }
+        }
+        let mut tree = scenario.tree.clone();
+        let network = tree.field("network")?;
+        let field_names = ["latency", "between", "fifo"];
+        let kept = field_names.map(|name| Some((name, network.field(name)?.clone())));
+        let kept = kept.into_iter().flatten();
+        *network.written() =
+            RonValue::Struct(String::new(), kept.chain([("deliver", messages)]).collect());
+        tree.set("trace", RonValue::Leaf("Off".to_owned()));
+        self.test_candidate(&tree)
+    }
+
+    /// Lists the deliveries explicitly, if that preserves the failure, and then reduces the scenario.
+    pub(super) fn reduce_deliveries(&mut self, tree: &mut RonValue) {
+        // A message to a paused node arrives before it is received, and the trace records only the receive time. Try
+        // again with times after the pauses have been removed.
+        for with_times in [true, false, true] {
+            if let Some(exact) = self.with_explicit_deliveries(tree, with_times) {
+                *tree = exact;
+                self.reduce(tree);
+                if with_times {
+                    return;
+                }
+            }
+        }
+    }
+
+    /// Converts the run to an explicit schedule and reduces it. Keeps the result and returns `true` if it has fewer
+    /// deliveries.
+    ///
+    /// Skips runs with fewer steps than the given minimum. Uses the first factor in `stretches` that preserves the
+    /// failure.
+    pub(super) fn reduce_schedule(
+        &mut self,
+        tree: &mut RonValue,
+        min_steps: usize,
+        stretches: &[u64],
+    ) -> bool {
+        let Some(mut explicit) = self.with_explicit_schedule(tree, min_steps, stretches) else {
+            return false;
+        };
+        // If the first attempt removes little, the steps depend on each other, and thousands of further runs would not
+        // help.
+        self.with_budget(FIRST_ATTEMPT_RUNS, |shrinker| {
+            shrinker.remove_steps(&mut explicit)
+        });
+        if self
+            .schedule_of(&explicit)
+            .is_some_and(|it| it.len() > FIRST_ATTEMPT_STEPS_MAX)
+        {
+            self.backtrack();
+            return false;
+        }
+        self.remove_steps(&mut explicit);
+        loop {
+            self.reduce(&mut explicit);
+            if !self.remove_steps(&mut explicit)
+                && !self.replace_deliveries(&mut explicit)
+                && !self.bypass_forwarding(&mut explicit)
+            {
+                break;
+            }
+        }
+        self.keep_if_smaller(tree, explicit)
+    }
+
+    /// Returns the scenario with explicit times for all deliveries, timers, requests and crashes.
+    ///
+    /// Returns `None` if timers may not fire late or the failure disappears.
+    pub(super) fn with_explicit_schedule(
+        &mut self,
+        tree: &RonValue,
+        min_steps: usize,
+        stretches: &[u64],
+    ) -> Option<RonValue> {
+        if !self.allows_late_timers {
+            return None;
+        }
+        let mut scenario = self.loader.read(tree)?;
+        let (schedule, trace, until) = self.record_schedule(&mut scenario)?;
+        if schedule.len() < min_steps {
+            return None;
+        }
+        let records = trace.records.iter();
+        let records: Vec<&TraceEvent> = records.take_while(|record| record.id <= until).collect();
+        for &stretch in stretches {
+            // Approximate a crash in the middle of a step by a crash right after or right before that step.
+            for crash in [Some(1), Some(0), None] {
+                let mut tree = scenario.tree.clone();
+                let explicit = schedule.without(&BTreeSet::new(), stretch);
+                apply_schedule(&mut tree, explicit);
+                // The last attempt keeps the original faults and, unless time is stretched, the original workload.
+                if stretch > 1 || crash.is_some() {
+                    let Some(workload) = expand_workload(&scenario, &trace, until, stretch) else {
+                        continue;
+                    };
+                    tree.set("workload", workload);
+                }
+                if let Some(offset) = crash {
+                    let fault_list = explicit_faults(&mut tree, &records, stretch, offset);
+                    tree.set("faults", fault_list);
+                } else if let Some(faults) = tree.field("faults") {
+                    stretch_times(faults, stretch);
+                }
+                if let Some(stop) = tree.field("stop") {
+                    stretch_times(stop, stretch);
+                }
+                tree.set("trace", RonValue::Leaf("Off".to_owned()));
+                if let Some(explicit) = self.test_candidate(&tree) {
+                    return Some(explicit);
+                }
+            }
+        }
+        None
+    }
+
+    /// Replaces deliveries with alternative events and then removes steps. Keeps the result and returns `true` if it
+    /// has fewer deliveries.
+    fn replace_deliveries(&mut self, tree: &mut RonValue) -> bool {
+        let mut other = tree.clone();
+        let Some(mut schedule) = self.schedule_of(tree) else {
+            return false;
+        };
+        let mut index = 0;
+        while schedule.len() <= REPLACEMENT_STEPS_MAX
+            && let Some(change) = schedule.replacements().get(index)
+        {
+            let edited = schedule.with(change);
+            index = match self.try_schedule(&mut other, &mut schedule, edited) {
+                true => 0,
+                false => index + 1,
+            };
+        }
+        self.remove_steps(&mut other);
+        self.keep_if_smaller(tree, other)
+    }
+
+    /// Redirects a request from the sender of a message to its receiver, which eliminates a message that only forwards
+    /// the request. Returns whether a message was eliminated.
+    fn bypass_forwarding(&mut self, tree: &mut RonValue) -> bool {
+        let Some(schedule) = self
+            .schedule_of(tree)
+            .filter(|it| it.len() <= REPLACEMENT_STEPS_MAX)
+        else {
+            return false;
+        };
+        let mut timed = tree.clone();
+        let edited = schedule.without(&BTreeSet::new(), 1);
+        let (messages, jobs) = (edited.messages.item_lines().len(), edited.requests.len());
+        apply_schedule(&mut timed, edited);
+        let all = (0..messages).flat_map(|message| (0..jobs).map(move |job| (message, job)));
+        for other in all
+            .rev()
+            .filter_map(|(message, job)| redirect_request(&timed, message, job))
+        {
+            if !self.should_stop()
+                && let Some(other) = self.test_candidate(&other)
+            {
+                *tree = other;
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Replaces `tree` with `other` if `other` has fewer deliveries. Returns whether it did.
+    fn keep_if_smaller(&mut self, tree: &mut RonValue, other: RonValue) -> bool {
+        let is_better = self.deliveries(&other) < self.deliveries(tree);
+        match is_better {
+            true => *tree = other,
+            false => self.backtrack(),
+        }
+        is_better
+    }
+
+    /// Removes steps until no more can be removed. Returns whether any were removed.
+    fn remove_steps(&mut self, tree: &mut RonValue) -> bool {
+        let mut has_changed = false;
+        while let Some(mut schedule) = self.schedule_of(tree)
+            && self.remove_steps_once(tree, &mut schedule)
+        {
+            has_changed = true;
+        }
+        has_changed
+    }
+
+    fn remove_steps_once(&mut self, tree: &mut RonValue, schedule: &mut RunSchedule) -> bool {
+        let mut try_remove =
+            |tree: &mut RonValue, schedule: &mut RunSchedule, removed: BTreeSet<usize>| {
+                let edited = schedule.without(&removed, 1);
+                self.try_schedule(tree, schedule, edited)
+            };
+        let mut has_changed = false;
+        let mut groups = schedule.similar_groups().into_iter();
+        while let Some(group) = groups.next() {
+            if try_remove(tree, schedule, group) {
+                has_changed = true;
+                groups = schedule.similar_groups().into_iter();
+            }
+        }
+        let mut size = schedule.len().div_ceil(2);
+        while size > 0 {
+            // Start at the end, because the fewest other steps depend on the last ones.
+            let mut end = schedule.len();
+            while end > 0 {
+                let removed = (end.saturating_sub(size)..end).collect();
+                has_changed |= try_remove(tree, schedule, removed);
+                end = end.saturating_sub(size).min(schedule.len());
+            }
+            size /= 2;
+        }
+        if has_changed || schedule.len() > PAIRS_MAX {
+            return has_changed;
+        }
+        let mut pairs = (0..schedule.len()).flat_map(|one| (0..one).map(move |other| [one, other]));
+        pairs.any(|pair| try_remove(tree, schedule, pair.into()))
+    }
+
+    /// Applies an edited schedule if it preserves the failure. Returns whether it did.
+    fn try_schedule(
+        &mut self,
+        tree: &mut RonValue,
+        schedule: &mut RunSchedule,
+        edited: EditedSchedule,
+    ) -> bool {
+        if self.should_stop() {
+            return false;
+        }
+        let mut other = tree.clone();
+        apply_schedule(&mut other, edited);
+        let Some(other) = self.test_candidate(&other) else {
+            return false;
+        };
+        let Some(now) = self.schedule_of(&other) else {
+            return false;
+        };
+        (*tree, *schedule) = (other, now);
+        true
+    }
+
+    fn schedule_of(&mut self, tree: &RonValue) -> Option<RunSchedule> {
+        let mut scenario = self.loader.read(tree)?;
+        self.record_schedule(&mut scenario)
+            .map(|(schedule, ..)| schedule)
+    }
+}
+
+/// Writes an edited schedule into the scenario, and deletes the jobs of removed requests.
+fn apply_schedule(tree: &mut RonValue, edited: EditedSchedule) {
+    // Preserve the FIFO order of links if the network guarantees it.
+    let network = tree.field("network");
+    let fifo = network.and_then(|network| Some(("fifo", network.field("fifo")?.clone())));
+    let fields = fifo.into_iter().chain([("deliver", edited.messages)]);
+    let network = RonValue::Struct(String::new(), fields.collect());
+    let timing = RonValue::Struct("Written".to_owned(), vec![("timers", edited.timers)]);
+    tree.set("network", network);
+    tree.set("timing", timing);
+    if let Some(RonValue::List(jobs)) = tree.field("workload").map(RonValue::written)
+        && jobs.len() == edited.requests.len()
+    {
+        let mut is_kept = edited.requests.into_iter();
+        jobs.retain(|_| is_kept.next().unwrap_or(true));
+    }
+}
+
+fn stretched_time(at: SimDuration, stretch: u64) -> RonValue {
+    RonValue::text(&at.saturating_mul(stretch).to_string())
+}
+
+/// Multiplies all durations in a value by the stretch factor.
+fn stretch_times(value: &mut RonValue, stretch: u64) {
+    match value {
+        RonValue::Leaf(text) => {
+            let quoted = text.trim_matches('"');
+            if quoted.len() < text.len()
+                && let Ok(at) = quoted.parse::<SimDuration>()
+            {
+                *value = stretched_time(at, stretch);
+            }
+        }
+        RonValue::Struct(_, fields) => fields
+            .iter_mut()
+            .for_each(|(_, value)| stretch_times(value, stretch)),
+        RonValue::Tuple(_, items) | RonValue::List(items) => {
+            items
+                .iter_mut()
+                .for_each(|value| stretch_times(value, stretch));
+        }
+        RonValue::File(_) | RonValue::Map(_) | RonValue::Default(_) => {}
+    }
+}
+
+/// Returns the fault list for an explicit schedule: each recorded crash at its time, and the faults that do more than
+/// delay events.
+fn explicit_faults(
+    tree: &mut RonValue,
+    records: &[&TraceEvent],
+    stretch: u64,
+    offset: u64,
+) -> RonValue {
+    let Some(RonValue::List(faults)) = tree.field("faults").map(RonValue::written) else {
+        return RonValue::List(Vec::new());
+    };
+    let is_preserved = |fault: &&RonValue| matches!(fault, RonValue::Struct(name, _) if PRESERVED_FAULTS.contains(&name.as_str()));
+    let mut all: Vec<RonValue> = faults.iter().filter(is_preserved).cloned().collect();
+    all.iter_mut()
+        .for_each(|fault| stretch_times(fault, stretch));
+    let mut down: BTreeMap<NodeId, (usize, SimDuration)> = BTreeMap::new();
+    for record in records {
+        let at = SimDuration::from_nanos(record.at.as_nanos());
+        match record.what {
+            TraceEventKind::Crash(_) => {
+                let fields = vec![
+                    ("node", RonValue::Leaf(record.node.0.to_string())),
+                    (
+                        "at",
+                        stretched_time(at.saturating_add(SimDuration::from_nanos(offset)), stretch),
+                    ),
+                ];
+                down.insert(record.node, (all.len(), at));
+                all.push(RonValue::Struct("Crash".to_owned(), fields));
+            }
+            TraceEventKind::Recover(_) => {
+                if let Some((index, since)) = down.remove(&record.node) {
+                    let downtime = (at.as_nanos() - since.as_nanos()).saturating_sub(offset);
+                    let downtime = SimDuration::from_nanos(downtime);
+                    all[index].set("for", stretched_time(downtime, stretch));
+                }
+            }
+            _ => {}
+        }
+    }
+    RonValue::List(all)
+}

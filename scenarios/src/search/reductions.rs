@@ -1,0 +1,453 @@
+//! Enumerates the single-step reductions of a scenario.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use sim_core::kernel::time::SimDuration;
+
+use super::failure::Failure;
+use super::remove_node::NODE_FIELDS;
+use super::shrink::NODES_MAX;
+use crate::format::{MessageSelector, ScriptedDelivery, ScriptedTimer};
+use crate::reader::resolved::RonValue;
+
+/// The top-level fields that reductions never change, because they define the test.
+const PRESERVED_FIELDS: [&str; 13] = [
+    "name",
+    "about",
+    "params",
+    "seed",
+    "protocol",
+    "links",
+    "expect_violation",
+    "trace",
+    "measure",
+    "sweep",
+    "topology",
+    "routing",
+    "stop",
+];
+
+/// Maximum length of a list for which all pairs of items are removed. Pairs matter because one item is often the
+/// response to another.
+const PAIRS_MAX: usize = 24;
+
+/// The fields that specify when a fault ends.
+const FAULT_END_FIELDS: [&str; 5] = ["for", "heal", "restart", "until", "flap"];
+
+/// One reduction of a syntax tree. It stores only the edit, because a large tree has many reductions.
+#[derive(Clone, Debug)]
+pub(super) struct Reduction {
+    /// The path from the root to the edited value, as field or item indices.
+    path: Vec<usize>,
+    edit: Edit,
+}
+
+#[derive(Clone, Debug)]
+enum Edit {
+    /// Removes a range of fields or items.
+    Remove(Range<usize>),
+    /// Removes two items, given in ascending order.
+    RemovePair(usize, usize),
+    /// Replaces the value.
+    Replace(RonValue),
+}
+
+impl Reduction {
+    /// Returns a copy of `tree` with this reduction applied.
+    pub(super) fn apply(&self, tree: &RonValue) -> RonValue {
+        let mut tree = tree.clone();
+        let mut target = Some(&mut tree);
+        for number in &self.path {
+            target = target.and_then(|value| match value {
+                RonValue::Struct(_, fields) => fields.get_mut(*number).map(|(_, value)| value),
+                RonValue::Tuple(_, items) | RonValue::List(items) => items.get_mut(*number),
+                _ => None,
+            });
+        }
+        match (target, &self.edit) {
+            (Some(value), Edit::Replace(other)) => *value = other.clone(),
+            (Some(RonValue::Struct(_, fields)), Edit::Remove(range)) => {
+                fields.drain(range.clone());
+            }
+            (Some(RonValue::List(items)), Edit::Remove(range)) => {
+                items.drain(range.clone());
+            }
+            (Some(RonValue::List(items)), Edit::RemovePair(first, second)) => {
+                items.remove(*second);
+                items.remove(*first);
+            }
+            _ => {}
+        }
+        tree
+    }
+}
+
+/// Returns all reductions that remove or simplify one part of a scenario, larger removals first.
+///
+/// A metric failure keeps the nodes and the workload, because changing them would change the meaning of the metric. A
+/// liveness failure keeps the end of each fault, because liveness is not guaranteed under permanent faults.
+pub(super) fn reductions(tree: &RonValue, failure: &Failure) -> Vec<Reduction> {
+    let RonValue::Struct(_, fields) = tree else {
+        return Vec::new();
+    };
+    let mut all = ReductionCollector {
+        keeps_fault_ends: failure.is_liveness,
+        ..ReductionCollector::default()
+    };
+    for (index, (key, value)) in fields.iter().enumerate() {
+        let is_measured = failure.is_metric && matches!(*key, "nodes" | "workload");
+        // Keep the stabilization time. Deadlines cannot be met on a network that stays slow.
+        let stabilizes = *key == "timing" && failure.is_liveness && has_delays(fields);
+        if PRESERVED_FIELDS.contains(key) || value.is_default() || is_measured || stabilizes {
+            continue;
+        }
+        // Never retarget a fault: that could produce a different failure.
+        all.keeps_targets = *key == "faults";
+        all.visit_child(index, value);
+        if !matches!(*key, "nodes" | "expect" | "workload") && !is_fifo(value) {
+            all.add(Edit::Remove(index..index + 1));
+        }
+    }
+    all.all
+}
+
+/// Returns whether the scenario sets `network.latency` or `network.between`.
+fn has_delays(fields: &[(&'static str, RonValue)]) -> bool {
+    let network = fields.iter().find(|(key, _)| *key == "network");
+    matches!(network, Some((_, RonValue::Struct(_, fields)))
+        if fields.iter().any(|(key, value)| matches!(*key, "latency" | "between") && !value.is_default()))
+}
+
+/// Returns whether the value is a network that sets `fifo`.
+fn is_fifo(network: &RonValue) -> bool {
+    matches!(network, RonValue::Struct(_, fields)
+        if fields.iter().any(|(key, value)| *key == "fifo" && !value.is_default()))
+}
+
+/// A tree visitor that collects reductions and tracks its current path.
+#[derive(Default)]
+struct ReductionCollector {
+    all: Vec<Reduction>,
+    path: Vec<usize>,
+    keeps_fault_ends: bool,
+    keeps_targets: bool,
+}
+
+impl ReductionCollector {
+    fn add(&mut self, edit: Edit) {
+        let path = self.path.clone();
+        self.all.push(Reduction { path, edit });
+    }
+
+    fn visit_child(&mut self, index: usize, value: &RonValue) {
+        self.path.push(index);
+        // Any edit to a job changes its random node selection, so first replace the selection with a fixed node.
+        if matches!(value, RonValue::Leaf(name) | RonValue::Struct(name, _) if name.starts_with("Random"))
+        {
+            self.add_replacements((0..NODES_MAX).map(|node| RonValue::Leaf(node.to_string())));
+        }
+        self.visit(value);
+        self.path.pop();
+    }
+
+    fn visit(&mut self, value: &RonValue) {
+        match value {
+            RonValue::Leaf(text) => self.add_replacements(simpler_scalars(text)),
+            RonValue::Struct(name, fields) => {
+                self.add_replacements(single_request(name, fields));
+                for (index, (key, value)) in fields.iter().enumerate() {
+                    // Keep `do`, whose values are meaningful to the reader. Keep `fifo`, because removing it could
+                    // produce a failure that the original network rules out.
+                    if value.is_default() || matches!(*key, "do" | "fifo") {
+                        continue;
+                    }
+                    if !(self.keeps_fault_ends && FAULT_END_FIELDS.contains(key)) {
+                        self.add(Edit::Remove(index..index + 1));
+                    }
+                    match self.keeps_targets && NODE_FIELDS.contains(key) {
+                        true => self.fewer_nodes(index, value),
+                        false => self.visit_child(index, value),
+                    }
+                }
+            }
+            RonValue::List(items) => self.visit_list(items),
+            RonValue::Tuple(name, items) if name == "All" && items.is_empty() => {
+                self.add_replacements(simpler_scalars(name));
+            }
+            // A fixed delay does not depend on the seed.
+            RonValue::Tuple(name, ends) if name == "Uniform" => {
+                let fixed = |end: &RonValue| RonValue::Tuple("Fixed".to_owned(), vec![end.clone()]);
+                self.add_replacements(ends.last().map(fixed));
+                self.visit_items(ends);
+            }
+            RonValue::Tuple(_, items) => self.visit_items(items),
+            RonValue::File(_) | RonValue::Map(_) | RonValue::Default(_) => {}
+        }
+    }
+
+    /// Adds reductions that replace a node set with a subset.
+    fn fewer_nodes(&mut self, index: usize, nodes: &RonValue) {
+        self.path.push(index);
+        match nodes {
+            RonValue::List(items) => self.add_removals(items),
+            RonValue::Leaf(text) if text == "All" => self.add_replacements(simpler_scalars(text)),
+            _ => {}
+        }
+        self.path.pop();
+    }
+
+    fn add_replacements(&mut self, others: impl IntoIterator<Item = RonValue>) {
+        for other in others {
+            self.add(Edit::Replace(other));
+        }
+    }
+
+    /// Adds the reductions of a list: first removals of items, then simplifications of items.
+    fn visit_list(&mut self, items: &[RonValue]) {
+        self.add_removals(items);
+        self.add_earlier_messages(items);
+        self.visit_items(items);
+    }
+
+    /// Adds reductions that remove items from a list, larger chunks first.
+    fn add_removals(&mut self, items: &[RonValue]) {
+        // A list with a single number can be written as that number.
+        if let [RonValue::Leaf(number)] = items
+            && number.parse::<u64>().is_ok()
+        {
+            self.add(Edit::Replace(RonValue::Leaf(number.clone())));
+        }
+        let mut size = items.len();
+        while size > 0 {
+            for begin in (0..items.len()).step_by(size) {
+                self.add(Edit::Remove(begin..(begin + size).min(items.len())));
+            }
+            size /= 2;
+        }
+        if items.len() <= PAIRS_MAX {
+            for second in 0..items.len() {
+                for first in 0..second {
+                    self.add(Edit::RemovePair(first, second));
+                }
+            }
+        }
+    }
+
+    /// Adds reductions that replace a delivery with that of an earlier message of the same kind. Skips messages that
+    /// are already delivered, which would create duplicates.
+    fn add_earlier_messages(&mut self, items: &[RonValue]) {
+        let read = |item: &RonValue| {
+            item.line()
+                .trim_matches('"')
+                .parse::<ScriptedDelivery>()
+                .ok()
+        };
+        let all: Vec<Option<ScriptedDelivery>> = items.iter().map(read).collect();
+        let delivered: BTreeSet<&MessageSelector> =
+            all.iter().flatten().map(|one| &one.message).collect();
+        for (index, one) in all.iter().enumerate() {
+            let Some(ScriptedDelivery { message, at }) = one else {
+                continue;
+            };
+            let last = message.number;
+            for number in BTreeSet::from([1, last - 1]) {
+                let message = MessageSelector {
+                    number,
+                    ..message.clone()
+                };
+                if (1..last).contains(&number) && !delivered.contains(&message) {
+                    let other = ScriptedDelivery { message, at: *at };
+                    self.path.push(index);
+                    self.add(Edit::Replace(RonValue::text(&other.to_string())));
+                    self.path.pop();
+                }
+            }
+        }
+    }
+
+    /// Adds the reductions of each item.
+    fn visit_items(&mut self, items: &[RonValue]) {
+        for (index, item) in items.iter().enumerate() {
+            self.visit_child(index, item);
+        }
+    }
+}
+
+/// Converts a repeated job into a single request. Returns `None` for any other value.
+fn single_request(name: &str, fields: &[(&'static str, RonValue)]) -> Option<RonValue> {
+    let named = |name: &str| fields.iter().find(|(key, _)| *key == name);
+    named("every").filter(|_| named("do").is_some())?;
+    let from = named("from").map(|(_, from)| from.clone());
+    let at = from.unwrap_or_else(|| RonValue::text("0s"));
+    let repeated = ["every", "from", "until", "count", "numbered"];
+    let others = fields.iter().filter(|(key, _)| !repeated.contains(key));
+    let all = std::iter::once(("at", at)).chain(others.cloned());
+    Some(RonValue::Struct(name.to_owned(), all.collect()))
+}
+
+fn simpler_scalars(text: &str) -> Vec<RonValue> {
+    if text == "All" {
+        return (0..3)
+            .map(|node| RonValue::Leaf(node.to_string()))
+            .collect();
+    }
+    if let Ok(number) = text.parse::<u64>() {
+        let mut smaller = vec![0, 1, 2, 3, number / 2, number.saturating_sub(1)];
+        smaller.retain(|other| *other < number);
+        smaller.dedup();
+        return smaller
+            .into_iter()
+            .map(|number| RonValue::Leaf(number.to_string()))
+            .collect();
+    }
+    let quoted = text
+        .strip_prefix('"')
+        .and_then(|text| text.strip_suffix('"'));
+    let Some(quoted) = quoted else {
+        return Vec::new();
+    };
+    if let Ok(delivery) = quoted.parse::<ScriptedDelivery>() {
+        let Some(at) = delivery.at else {
+            return Vec::new();
+        };
+        let times = std::iter::once(None).chain(rounded_down(at).into_iter().map(Some));
+        let with = |at| ScriptedDelivery {
+            at,
+            ..delivery.clone()
+        };
+        return times
+            .map(|at| RonValue::text(&with(at).to_string()))
+            .collect();
+    }
+    if let Ok(expiry) = quoted.parse::<ScriptedTimer>() {
+        // A timer can fire late but never early, so round up.
+        let later = rounded_up(expiry.at).into_iter().map(|at| ScriptedTimer {
+            at,
+            ..expiry.clone()
+        });
+        return later.map(|one| RonValue::text(&one.to_string())).collect();
+    }
+    let Ok(time) = quoted.parse::<SimDuration>() else {
+        return Vec::new();
+    };
+    let zero = (time > SimDuration::ZERO).then_some(SimDuration::ZERO);
+    let all = zero.into_iter().chain(rounded_down(time));
+    all.map(|time| RonValue::text(&time.to_string())).collect()
+}
+
+/// Returns the duration rounded down to one and two significant digits.
+fn rounded_down(time: SimDuration) -> Vec<SimDuration> {
+    rounded(time, 2, |nanos, unit| nanos / unit * unit)
+}
+
+/// Returns the duration rounded up to one, two and three significant digits.
+fn rounded_up(time: SimDuration) -> Vec<SimDuration> {
+    rounded(time, 3, u64::next_multiple_of)
+}
+
+fn rounded(
+    time: SimDuration,
+    max_digits: u32,
+    round: impl Fn(u64, u64) -> u64,
+) -> Vec<SimDuration> {
+    let nanos = time.as_nanos();
+    let digits = nanos.checked_ilog10().unwrap_or(0);
+    let units = (0..max_digits).map(|more| 10_u64.pow(digits.saturating_sub(more)));
+    let mut all: Vec<u64> = units.map(|unit| round(nanos, unit)).collect();
+    all.retain(|other| *other != nanos);
+    all.dedup();
+    all.into_iter().map(SimDuration::from_nanos).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn reduced_values(value: RonValue) -> Vec<String> {
+        let mut collector = ReductionCollector::default();
+        collector.visit(&value);
+        let all = collector.all.iter();
+        all.map(|reduction| reduction.apply(&value).line())
+            .collect()
+    }
+
+    #[test]
+    fn removes_large_chunks_first() {
+        let items = ["a", "b", "c", "d"].map(RonValue::text);
+        let shorter = reduced_values(RonValue::List(items.to_vec()));
+        assert_eq!(shorter[0], "[]");
+        assert_eq!(shorter[1..3], [r#"["c", "d"]"#, r#"["a", "b"]"#]);
+        // Seven chunks and six pairs.
+        assert_eq!(shorter.len(), 13);
+    }
+
+    /// A list of 10,000 messages has tens of thousands of reductions, so a reduction must not contain a copy of the
+    /// list.
+    #[test]
+    fn reductions_do_not_copy_the_tree() {
+        let items = (0..2_000).map(|item| RonValue::text(&format!("0->1 Vote #{item}")));
+        let faults = ("faults", RonValue::List(items.collect()));
+        let tree = RonValue::Struct(
+            String::new(),
+            vec![("nodes", RonValue::Leaf("2".to_owned())), faults],
+        );
+        let all = reductions(&tree, &Failure::named("agreement", false));
+        let texts = all.iter().map(|reduction| match &reduction.edit {
+            Edit::Replace(other) => other.line().len(),
+            Edit::Remove(_) | Edit::RemovePair(..) => 0,
+        });
+        assert!(all.len() > 3_000 && texts.max() < Some(20));
+        assert!(all[2].apply(&tree).line().len() < 50);
+    }
+
+    /// Substituting a message that is already delivered would duplicate it.
+    #[test]
+    fn substitutes_earlier_message_only_if_undelivered() {
+        let list = |items: &[&str]| {
+            RonValue::List(items.iter().map(|item| RonValue::text(item)).collect())
+        };
+        let earlier = |items: &[&str]| {
+            let others = reduced_values(list(items));
+            let is_as_long = |other: &&String| other.matches("Vote").count() == items.len();
+            others
+                .iter()
+                .filter(is_as_long)
+                .cloned()
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(earlier(&["0->1 Vote #1", "0->1 Vote #2"]), [""; 0]);
+        assert_eq!(
+            earlier(&["0->1 Vote #2", "0->2 Vote #1"]),
+            [r#"["0->1 Vote #1", "0->2 Vote #1"]"#]
+        );
+    }
+
+    #[test]
+    fn faults_are_never_retargeted() {
+        let node = |text: &str| ("node", RonValue::Leaf(text.to_owned()));
+        let crash = |text: &str| {
+            RonValue::List(vec![RonValue::Struct("Crash".to_owned(), vec![node(text)])])
+        };
+        let others = |text: &str| {
+            let tree = RonValue::Struct(String::new(), vec![("faults", crash(text))]);
+            let all = reductions(&tree, &Failure::named("agreement", false));
+            let all = all.iter().map(|reduction| reduction.apply(&tree).line());
+            all.filter(|line| line.contains("node")).collect::<Vec<_>>()
+        };
+        assert_eq!(others("2"), [""; 0]);
+        assert_eq!(others("All").len(), 3);
+    }
+
+    #[test]
+    fn rounds_durations_and_decreases_integers() {
+        let leaf = |text: &str| reduced_values(RonValue::Leaf(text.to_owned()));
+        assert_eq!(leaf("\"12345us\""), ["\"0s\"", "\"10ms\"", "\"12ms\""]);
+        assert_eq!(leaf("7"), ["0", "1", "2", "3", "6"]);
+        assert_eq!(
+            leaf("\"0->2 Vote #1 at 5100us\""),
+            ["\"0->2 Vote #1\"", "\"0->2 Vote #1 at 5ms\""]
+        );
+        assert!(leaf("\"hello\"").is_empty());
+    }
+}

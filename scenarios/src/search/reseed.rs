@@ -1,0 +1,91 @@
+//! Searches for a different, shorter run that fails in the same way.
+//!
+//! In a long run, every message may depend on all earlier ones. Nothing can then be removed, even though a short
+//! failing run exists. Scott et al. (2016) explore alternative schedules for the same reason.
+
+use sim_core::kernel::time::SimDuration;
+
+use super::shrink::Shrinker;
+use crate::format::{LinkLayerSpec, LinkSpec};
+use crate::reader::resolved::RonValue;
+
+/// The number of received messages above which a run counts as long.
+const LONG_RUN_MESSAGES: u64 = 30;
+
+/// The number of alternative seeds to try.
+const SEEDS: u64 = 200;
+
+impl Shrinker<'_> {
+    /// Searches for a seed that reproduces the failure of a long run with fewer messages. Tries halving the request
+    /// rate first.
+    pub(super) fn with_another_seed(&mut self, tree: &RonValue) -> Option<RonValue> {
+        self.deliveries(tree)
+            .filter(|count| *count > LONG_RUN_MESSAGES)?;
+        let jobs = self.loader.read(tree)?.workload.len();
+        let slower = (0..jobs).filter_map(|job| halve_rate(tree, job));
+        slower
+            .chain([tree.clone()])
+            .find_map(|other| self.shorter_than(tree, other))
+    }
+
+    /// Replaces the link layer with an assumed link, which has no acknowledgments or retransmissions, if the failure
+    /// persists.
+    pub(super) fn with_assumed_links(&mut self, tree: &RonValue) -> Option<RonValue> {
+        let links = self.loader.read(tree)?.links;
+        let LinkSpec::Built(
+            LinkLayerSpec::Reliable(_) | LinkLayerSpec::Fifo(_) | LinkLayerSpec::Authenticated(_),
+        ) = links
+        else {
+            return None;
+        };
+        // Convert event triggers to times, because a fault may be triggered by an acknowledgment.
+        let mut other = self
+            .replace_trigger_with_time(tree, "when")
+            .unwrap_or_else(|| tree.clone());
+        other.set(
+            "links",
+            RonValue::Leaf(format!("Assumed({})", links.guarantee().name())),
+        );
+        if let RonValue::Struct(_, fields) = other.field("network")? {
+            fields.retain(|(name, _)| !matches!(*name, "loss" | "duplicate" | "corrupt"));
+        }
+        self.shorter_than(tree, other)
+    }
+
+    /// Returns `other` with the seed that fails after the fewest messages, or `None` if no seed needs fewer than
+    /// `long`.
+    fn shorter_than(&mut self, long: &RonValue, mut other: RonValue) -> Option<RonValue> {
+        // Liveness and metric failures have no violating event that could occur earlier.
+        if self.failure.is_liveness || self.failure.is_metric {
+            return None;
+        }
+        let mut fewest = self.deliveries(long)?;
+        let mut best = None;
+        let own = self.loader.read(long)?.seed;
+        for seed in [own].into_iter().chain(0..SEEDS) {
+            if self.should_stop() {
+                break;
+            }
+            other.set("seed", RonValue::Leaf(seed.to_string()));
+            if let Some(failed) = self.test_candidate(&other)
+                && let Some(count) = self.deliveries(&failed).filter(|count| *count < fewest)
+            {
+                other = self.stop_after_violation(&failed).unwrap_or(failed);
+                (fewest, best) = (count, Some(other.clone()));
+            }
+        }
+        best
+    }
+}
+
+/// Doubles the period of a job. Returns `None` if the job has no fixed period.
+fn halve_rate(tree: &RonValue, job: usize) -> Option<RonValue> {
+    let mut tree = tree.clone();
+    let RonValue::List(jobs) = tree.field("workload")? else {
+        return None;
+    };
+    let every = jobs.get_mut(job)?.field("every")?;
+    let period: SimDuration = every.line().trim_matches('"').parse().ok()?;
+    *every = RonValue::text(&period.saturating_mul(2).to_string());
+    Some(tree)
+}

@@ -1,0 +1,36 @@
+//! The random number generator of a search.
+
+use sim_core::kernel::random::{DrawKey, Draws, Purpose};
+
+/// A sequential random number generator built on keyed draws.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct FaultRng {
+    draws: Draws,
+    lane: u32,
+}
+
+impl FaultRng {
+    /// Creates the generator for one of the independent streams of a run.
+    pub(super) fn new(run: u64, stream: u64) -> FaultRng {
+        FaultRng {
+            draws: DrawKey::new(run, Purpose::Fault).at(u64::MAX, stream),
+            lane: 0,
+        }
+    }
+
+    /// Returns a uniformly random number in `0..n`, or 0 if `n` is 0.
+    pub(super) fn below(&mut self, n: u64) -> u64 {
+        self.lane += 1;
+        self.draws.below(self.lane, n.max(1))
+    }
+
+    /// Returns a random index into `items`, or 0 if the slice is empty.
+    pub(super) fn index<T>(&mut self, items: &[T]) -> usize {
+        usize::try_from(self.below(items.len() as u64)).unwrap_or(0)
+    }
+
+    /// Returns a random item. Panics if the slice is empty.
+    pub(super) fn choose<'i, T>(&mut self, items: &'i [T]) -> &'i T {
+        &items[self.index(items)]
+    }
+}

@@ -1,0 +1,64 @@
+//! Seed ranges of a search, and their division into shards.
+
+use crate::sweep::Shard;
+
+/// The seeds of a search, or the subset that belongs to one shard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SearchSeeds {
+    /// The first seed of the range.
+    pub first: u64,
+    /// The last seed of the range, inclusive.
+    pub last: u64,
+    /// The shard to run. Seeds are assigned to shards round-robin.
+    pub shard: Shard,
+}
+
+impl SearchSeeds {
+    /// Returns the unsharded range from `first` to `last`, inclusive.
+    #[must_use]
+    pub fn all(first: u64, last: u64) -> SearchSeeds {
+        SearchSeeds {
+            first,
+            last,
+            shard: Shard::default(),
+        }
+    }
+
+    /// Returns the number of seeds in this shard.
+    #[must_use]
+    pub fn count(&self) -> u64 {
+        let all = (self.last.saturating_sub(self.first)).saturating_add(1);
+        let Shard { index, count } = self.shard;
+        let others = u64::from(index) - 1;
+        all.saturating_sub(others).div_ceil(count.into())
+    }
+
+    /// Returns the seed at a zero-based position within this shard.
+    pub(super) fn seed(&self, position: u64) -> u64 {
+        let Shard { index, count } = self.shard;
+        let before = position.saturating_mul(count.into()) + u64::from(index) - 1;
+        self.first.saturating_add(before)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_seed_belongs_to_exactly_one_shard() {
+        for count in 1..5 {
+            let mut done = Vec::new();
+            for index in 1..=count {
+                let shard = Shard { index, count };
+                let runs = SearchSeeds {
+                    shard,
+                    ..SearchSeeds::all(130, 141)
+                };
+                done.extend((0..runs.count()).map(|position| runs.seed(position)));
+            }
+            done.sort();
+            assert!(done.into_iter().eq(130..=141), "{count} shards");
+        }
+    }
+}

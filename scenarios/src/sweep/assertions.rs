@@ -1,0 +1,584 @@
+//! Evaluates sweep assertions. The results depend only on the table of runs.
+
+use std::collections::BTreeMap;
+
+use stats::{ComplexityRanking, Mean, PowerLaw, exact_formula};
+
+use super::plan::SweepDescription;
+use super::points::{SweepPoint, points, statistic};
+use super::row::{RunRow, VIOLATION_PREFIX, decimal};
+use crate::format::{
+    Comparison, Statistic, SweepAssertion, SweepAssertionKind, SweepMetric, Value, bound, value,
+};
+
+/// The verdict of a sweep assertion.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum SweepVerdict {
+    /// The assertion holds.
+    Held,
+    /// The sweep has too little data to evaluate the assertion.
+    Inconclusive,
+    /// The assertion does not hold.
+    Violated,
+}
+
+impl SweepVerdict {
+    /// Returns the verdict as a lowercase keyword.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            SweepVerdict::Held => "held",
+            SweepVerdict::Inconclusive => "inconclusive",
+            SweepVerdict::Violated => "violated",
+        }
+    }
+}
+
+/// The result of a sweep assertion.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SweepAssertionResult {
+    /// Source text of the assertion.
+    pub text: String,
+    /// Outcome of the evaluation.
+    pub verdict: SweepVerdict,
+    /// Human-readable summary of the observed values.
+    pub detail: String,
+    /// Descriptions of the fitted curves, one per series.
+    pub fits: Vec<String>,
+}
+
+/// Evaluates a complete sweep. First checks the goals that each point must reach in at least one run. Then evaluates
+/// the sweep assertions on the base scenario, or on the first variant if the base scenario was not run.
+#[must_use]
+pub fn evaluate_assertions(
+    description: &SweepDescription,
+    rows: &[RunRow],
+) -> Vec<SweepAssertionResult> {
+    let all = points(rows);
+    let of = description.variants.first().cloned().unwrap_or_default();
+    let base_points: Vec<&SweepPoint<'_>> =
+        all.iter().filter(|point| point.variant() == of).collect();
+    let mut results = missed_goals(description, &all);
+    for text in &description.expect {
+        results.push(match SweepAssertion::parse(text) {
+            Ok(assertion) => Evaluator {
+                description,
+                assertion: &assertion,
+            }
+            .evaluate(&base_points),
+            Err((_, why)) => inconclusive(text, why),
+        });
+    }
+    results
+}
+
+fn inconclusive(text: &str, detail: impl Into<String>) -> SweepAssertionResult {
+    SweepAssertionResult {
+        text: text.to_owned(),
+        verdict: SweepVerdict::Inconclusive,
+        detail: detail.into(),
+        fits: Vec::new(),
+    }
+}
+
+/// Reports the goals that some point reached in none of its runs. `sometimes` assertions and expected violations are
+/// checked per point.
+fn missed_goals(
+    description: &SweepDescription,
+    points: &[SweepPoint<'_>],
+) -> Vec<SweepAssertionResult> {
+    let mut missed: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for point in points {
+        let variant = point.variant();
+        let name = [variant, point.name(description)].join(" ");
+        for goal in point.unreached() {
+            missed.entry(goal).or_default().push(name.trim().to_owned());
+        }
+    }
+    let describe = |(goal, at): (String, Vec<String>)| {
+        let (text, verdict) = match goal.strip_prefix(VIOLATION_PREFIX) {
+            Some(property) => (
+                format!("expected violation of {property}"),
+                SweepVerdict::Violated,
+            ),
+            None => (format!("sometimes {goal}"), SweepVerdict::Inconclusive),
+        };
+        let first = at.first().filter(|first| !first.is_empty());
+        let detail = match first {
+            Some(first) => format!(
+                "not observed in any run at {} of {} points, such as {first}",
+                at.len(),
+                points.len()
+            ),
+            None => "not observed in any run".to_owned(),
+        };
+        SweepAssertionResult {
+            text,
+            verdict,
+            detail,
+            fits: Vec::new(),
+        }
+    };
+    missed.into_iter().map(describe).collect()
+}
+
+/// Returns the name of the column that holds a per-run metric.
+#[must_use]
+pub fn column(term: &SweepMetric) -> String {
+    match (&term.statistic, term.name.as_str()) {
+        (Some(statistic), name) => format!("{name}_ns_{statistic}"),
+        (None, "virtual_time") => "virtual_time_ns".to_owned(),
+        (None, name) => name.to_owned(),
+    }
+}
+
+struct Evaluator<'a> {
+    description: &'a SweepDescription,
+    assertion: &'a SweepAssertion,
+}
+
+impl Evaluator<'_> {
+    fn evaluate(&self, points: &[&SweepPoint<'_>]) -> SweepAssertionResult {
+        let selected: Vec<&SweepPoint<'_>> = points
+            .iter()
+            .copied()
+            .filter(|point| self.applies_to(point))
+            .collect();
+        if selected.is_empty() {
+            return inconclusive(
+                &self.assertion.text,
+                "no point matches the `where` condition",
+            );
+        }
+        match &self.assertion.kind {
+            SweepAssertionKind::Exponent {
+                metric,
+                param,
+                low,
+                high,
+            } => self.exponent(&selected, metric, param, [low, high]),
+            SweepAssertionKind::Statistic {
+                statistic,
+                metric,
+                comparison,
+                bound,
+            } => self.statistic(&selected, *statistic, metric, *comparison, bound),
+        }
+    }
+
+    fn applies_to(&self, point: &SweepPoint<'_>) -> bool {
+        self.assertion.condition.as_ref().is_none_or(|condition| {
+            value(condition, &|name| point.param(name)) == Some(Value::Bool(true))
+        })
+    }
+
+    fn statistic(
+        &self,
+        points: &[&SweepPoint<'_>],
+        which: Statistic,
+        metric: &SweepMetric,
+        comparison: Comparison,
+        limit: &str,
+    ) -> SweepAssertionResult {
+        let mut worst: Option<(bool, f64, f64, &SweepPoint<'_>)> = None;
+        let mut broken = 0;
+        for point in points {
+            let numbers = point.numbers(&column(metric));
+            let found = statistic(&numbers, which);
+            let limit = bound(limit, &|name| point.param(name));
+            let (Some(found), Some(limit)) = (found, limit) else {
+                let detail = format!("nothing to measure at {}", point.name(self.description));
+                return inconclusive(&self.assertion.text, detail);
+            };
+            let holds = comparison.holds(&found, &limit);
+            broken += usize::from(!holds);
+            // Rank points by their signed distance past the bound.
+            let excess = match comparison {
+                Comparison::Less | Comparison::AtMost => found - limit,
+                Comparison::Greater | Comparison::AtLeast => limit - found,
+                Comparison::Equal => (found - limit).abs(),
+                Comparison::NotEqual => -(found - limit).abs(),
+            };
+            if worst.is_none_or(|(_, most, ..)| excess > most) {
+                worst = Some((holds, excess, found, point));
+            }
+        }
+        let detail = worst.map_or(String::new(), |(_, _, found, point)| {
+            format!(
+                "worst {} at {}",
+                format_value(metric, found),
+                point.name(self.description)
+            )
+        });
+        let (verdict, detail) = if broken == 0 {
+            (SweepVerdict::Held, detail)
+        } else {
+            (
+                SweepVerdict::Violated,
+                format!("{detail}; violated at {broken} of {} points", points.len()),
+            )
+        };
+        SweepAssertionResult {
+            text: self.assertion.text.clone(),
+            verdict,
+            detail,
+            fits: Vec::new(),
+        }
+    }
+
+    fn exponent(
+        &self,
+        points: &[&SweepPoint<'_>],
+        metric: &SweepMetric,
+        param: &str,
+        limits: [&str; 2],
+    ) -> SweepAssertionResult {
+        let mut series: Vec<(String, Vec<(f64, f64)>)> = Vec::new();
+        let mut skipped = 0;
+        for point in points {
+            let Some(x) = point.param(param).and_then(|value| value.number()) else {
+                return inconclusive(&self.assertion.text, format!("`{param}` is not numeric"));
+            };
+            let Some(Mean { value: y, .. }) = Mean::of(&point.numbers(&column(metric))) else {
+                skipped += 1;
+                continue;
+            };
+            if x <= 0.0 || y <= 0.0 {
+                skipped += 1;
+                continue;
+            }
+            let name = self.series(point, param);
+            match series.iter_mut().find(|(known, _)| *known == name) {
+                Some((_, series)) => series.push((x, y)),
+                None => series.push((name, vec![(x, y)])),
+            }
+        }
+        // Bounds that use parameters are evaluated at the first point.
+        let limits = limits.map(|limit| bound(limit, &|name| points[0].param(name)));
+        let [Some(low), Some(high)] = limits else {
+            return inconclusive(&self.assertion.text, "the bounds cannot be evaluated");
+        };
+        self.check_exponents(series, param, metric, skipped, [low, high])
+    }
+
+    /// Checks the exponent of each series against the bounds and reports the worst. The exponent is the degree of the
+    /// exact formula if there is one, and otherwise the slope of a log-log fit.
+    fn check_exponents(
+        &self,
+        series: Vec<(String, Vec<(f64, f64)>)>,
+        param: &str,
+        metric: &SweepMetric,
+        skipped: usize,
+        [low, high]: [f64; 2],
+    ) -> SweepAssertionResult {
+        let mut fits = Vec::new();
+        let mut worst: Option<(f64, f64, String)> = None;
+        let mut broken = false;
+        for (name, series) in series {
+            let Some(fit) = PowerLaw::fit(&series) else {
+                continue;
+            };
+            // Prefer the exact degree: for small n, a log-log fit of n(n-1) has a slope above 2.
+            let degree = exact_formula(&series, param).and_then(|formula| formula.degree);
+            let exponent = degree.unwrap_or(fit.exponent);
+            let excess = (low - exponent).max(exponent - high);
+            broken |= excess > 0.0;
+            fits.extend(fitted(&name, &column(metric), param, &series));
+            if worst.as_ref().is_none_or(|(most, ..)| excess > *most) {
+                worst = Some((excess, exponent, name));
+            }
+        }
+        let Some((_, exponent, name)) = worst else {
+            let detail = format!("too few points: `{param}` takes fewer than two values");
+            return inconclusive(&self.assertion.text, detail);
+        };
+        let mut detail = match (fits.len(), name.as_str()) {
+            (1, _) | (_, "") => format!("{exponent:.3}"),
+            _ => format!("worst {exponent:.3} ({name})"),
+        };
+        if skipped > 0 {
+            detail.push_str(&format!("; {skipped} points skipped: no usable value"));
+        }
+        let verdict = if broken {
+            SweepVerdict::Violated
+        } else {
+            SweepVerdict::Held
+        };
+        SweepAssertionResult {
+            text: self.assertion.text.clone(),
+            verdict,
+            detail,
+            fits,
+        }
+    }
+
+    /// Returns the name of the point's series: its values on all axes except `param`.
+    fn series(&self, point: &SweepPoint<'_>, param: &str) -> String {
+        let others = self
+            .description
+            .axes
+            .iter()
+            .filter(|axis| axis.name != param);
+        let values =
+            others.filter_map(|axis| Some(format!("{}={}", axis.name, point.param(&axis.name)?)));
+        values.collect::<Vec<_>>().join(" ")
+    }
+}
+
+/// Describes the growth of a series. Reports an exact formula if one matches all points, otherwise a power law or
+/// common complexity class that fits well, otherwise that nothing fits. Returns `None` for fewer than two points.
+#[must_use]
+pub fn fitted(series: &str, metric: &str, param: &str, points: &[(f64, f64)]) -> Option<String> {
+    let power_law = PowerLaw::fit(points)?;
+    let series = if series.is_empty() {
+        String::new()
+    } else {
+        format!("{series}   ")
+    };
+    let count = points.len();
+    if let Some(formula) = exact_formula(points, param) {
+        return Some(format!(
+            "{series}{metric} = {}, at all {count} points",
+            formula.text
+        ));
+    }
+    let power = power_law.is_good_fit().then(|| {
+        let (factor, exponent) = (power_law.factor, power_law.exponent);
+        let error = power_law.std_error.unwrap_or_default();
+        format!("{factor:.3} {param}^{exponent:.3} ± {error:.3}")
+    });
+    let form = ComplexityRanking::fit(points).and_then(|forms| forms.describe_if_unique(param));
+    let fits: Vec<String> = power.into_iter().chain(form).collect();
+    Some(match fits.as_slice() {
+        [] if count < 3 => format!("{series}{metric}: too few points for a fit"),
+        [] => format!("{series}{metric}: no power law in {param} or common growth function fits"),
+        fits => format!("{series}{metric} ~ {}   {count} points", fits.join(", or ")),
+    })
+}
+
+/// Formats a metric value for display, with durations in milliseconds.
+fn format_value(metric: &SweepMetric, metric_value: f64) -> String {
+    if column(metric).contains("_ns") {
+        return format!("{:.3}ms", metric_value / 1e6);
+    }
+    let rounded = (metric_value * 1e6).round() / 1e6;
+    decimal(rounded)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn description(axes: &str, variants: &str, expect: &[&str]) -> SweepDescription {
+        let expect = serde_json::to_string(expect).unwrap();
+        let json = format!(
+            r#"{{"stormglass":"0","format":1,"model_version":1,"scenario":"s","scenario_hash":"0","protocol":"P","about":"",
+            "axes":{axes},"seeds":2,"variants":{variants},"points":0,"runs":0,"expect":{expect}}}"#
+        );
+        serde_json::from_str(&json).unwrap()
+    }
+
+    fn row(point: usize, variant: &str, params: &str, rest: &str) -> RunRow {
+        let line = format!(
+            r#"{{"run":"0","point":{point},"replicate":0,"seed":1,"variant":"{variant}","protocol":"P",{params},"verdict":"pass",{rest}}}"#
+        );
+        RunRow::parse(&line).unwrap()
+    }
+
+    /// Builds a table with two values of k. Each point has one run with k n^2 messages and a ratio that decreases with
+    /// n, and one run with no message count.
+    fn table() -> Vec<RunRow> {
+        let mut rows = Vec::new();
+        for (index, (n, k)) in [(2, 1), (4, 1), (8, 1), (2, 3), (4, 3), (8, 3)]
+            .into_iter()
+            .enumerate()
+        {
+            for variant in ["", "linear"] {
+                let messages = if variant.is_empty() { k * n * n } else { n };
+                let params = format!(r#""n":{n},"k":{k}"#);
+                let ratio = 1.0 - f64::from(n) / 100.0;
+                let rest = format!(
+                    r#""unreached":null,"messages":{messages},"ratio":{ratio},"delay_ns_p99":{}"#,
+                    n * 1_000_000
+                );
+                rows.push(row(index, variant, &params, &rest));
+                rows.push(row(
+                    index,
+                    variant,
+                    &params,
+                    r#""unreached":null,"messages":null,"ratio":1,"delay_ns_p99":null"#,
+                ));
+            }
+        }
+        rows
+    }
+
+    const AXES: &str = r#"[{"name":"n","values":[2,4,8]},{"name":"k","values":[1,3]}]"#;
+    const VARIANTS: &str = r#"["","linear"]"#;
+
+    #[test]
+    fn assertions_are_evaluated_on_base_scenario() {
+        for (assertion_text, verdict, detail) in [
+            (
+                "exponent(messages, n) in 1.9 .. 2.1",
+                SweepVerdict::Held,
+                "worst 2.000 (k=",
+            ),
+            (
+                "exponent(messages, n) in 2.1 .. 3",
+                SweepVerdict::Violated,
+                "worst 2.000 (k=",
+            ),
+            (
+                "exponent(messages, n) in k - 2 .. k where k == 3",
+                SweepVerdict::Held,
+                "2.000",
+            ),
+            (
+                "exponent(messages, n) in 1 .. 3 where n == 2",
+                SweepVerdict::Inconclusive,
+                "too few points",
+            ),
+            (
+                "exponent(messages, n) in 1 .. 3 where n == 3",
+                SweepVerdict::Inconclusive,
+                "no point matches the `where` condition",
+            ),
+            (
+                "mean(messages) <= k*n*n",
+                SweepVerdict::Held,
+                "worst 4 at n=2 k=1",
+            ),
+            (
+                "mean(messages) < k*n*n where k == 3",
+                SweepVerdict::Violated,
+                "worst 12 at n=2 k=3; violated at 3 of 3 points",
+            ),
+            (
+                "min(ratio) >= 0.95",
+                SweepVerdict::Violated,
+                "worst 0.92 at n=8 k=1; violated at 2 of 6 points",
+            ),
+            (
+                "min(ratio) >= 0.95 where n < 8",
+                SweepVerdict::Held,
+                "worst 0.96 at n=4 k=1",
+            ),
+            ("p51(ratio) == 1", SweepVerdict::Held, "worst 1 at n=2 k=1"),
+            (
+                "max(p99(delay)) <= 8ms",
+                SweepVerdict::Held,
+                "worst 8.000ms at n=8 k=1",
+            ),
+            (
+                "max(p99(delay)) < 8ms",
+                SweepVerdict::Violated,
+                "worst 8.000ms at n=8 k=1; violated at 2 of 6 points",
+            ),
+            (
+                "mean(nothing) <= 1",
+                SweepVerdict::Inconclusive,
+                "nothing to measure at n=2 k=1",
+            ),
+        ] {
+            let results =
+                evaluate_assertions(&description(AXES, VARIANTS, &[assertion_text]), &table());
+            assert_eq!(results.len(), 1, "{assertion_text}");
+            assert_eq!(
+                (results[0].verdict, results[0].text.as_str()),
+                (verdict, assertion_text),
+                "{}",
+                results[0].detail
+            );
+            assert!(
+                results[0].detail.starts_with(detail),
+                "{assertion_text}: {}",
+                results[0].detail
+            );
+        }
+    }
+
+    #[test]
+    fn first_variant_is_evaluated_without_base_scenario() {
+        let only: Vec<RunRow> = table()
+            .into_iter()
+            .filter(|row| row.get("variant").as_deref() == Some("linear"))
+            .collect();
+        let results = evaluate_assertions(
+            &description(
+                AXES,
+                r#"["linear"]"#,
+                &["exponent(messages, n) in 0.9 .. 1.1"],
+            ),
+            &only,
+        );
+        assert_eq!(results[0].verdict, SweepVerdict::Held, "{results:?}");
+        assert_eq!(results[0].fits.len(), 2);
+        assert_eq!(results[0].fits[0], "k=1   messages = n, at all 3 points");
+    }
+
+    #[test]
+    fn only_good_fits_are_reported() {
+        let describe = |cost: fn(f64) -> f64| {
+            let points = [4.0, 8.0, 16.0, 32.0, 64.0, 128.0].map(|n| (n, cost(n)));
+            fitted("", "messages", "n", &points).expect("there are points")
+        };
+        assert_eq!(
+            describe(|n| n * (n - 1.0)),
+            "messages = n(n-1), at all 6 points"
+        );
+        assert_eq!(
+            describe(|n| n * n.sqrt()),
+            "messages ~ 1.000 n^1.500 ± 0.000   6 points"
+        );
+        assert_eq!(
+            describe(|n| n * n + 40.0 * n),
+            "messages: no power law in n or common growth function fits"
+        );
+        let two = fitted("k=1", "messages", "n", &[(4.0, 9.0), (8.0, 13.0)]);
+        assert_eq!(
+            two.as_deref(),
+            Some("k=1   messages: too few points for a fit")
+        );
+    }
+
+    #[test]
+    fn goal_is_missed_if_no_run_of_a_point_reaches_it() {
+        let rows = [
+            row(0, "", r#""n":2"#, r#""unreached":"a; b","messages":1"#),
+            row(0, "", r#""n":2"#, r#""unreached":"b","messages":1"#),
+            row(
+                1,
+                "",
+                r#""n":4"#,
+                r#""unreached":"a; violation of p","messages":1"#,
+            ),
+        ];
+        let axes = r#"[{"name":"n","values":[2,4]}]"#;
+        let results = evaluate_assertions(&description(axes, r#"[""]"#, &[]), &rows);
+        let detail: Vec<_> = results
+            .iter()
+            .map(|one| (one.text.as_str(), one.verdict, one.detail.as_str()))
+            .collect();
+        assert_eq!(
+            detail,
+            [
+                (
+                    "sometimes a",
+                    SweepVerdict::Inconclusive,
+                    "not observed in any run at 1 of 2 points, such as n=4"
+                ),
+                (
+                    "sometimes b",
+                    SweepVerdict::Inconclusive,
+                    "not observed in any run at 1 of 2 points, such as n=2"
+                ),
+                (
+                    "expected violation of p",
+                    SweepVerdict::Violated,
+                    "not observed in any run at 1 of 2 points, such as n=4"
+                ),
+            ]
+        );
+    }
+}

@@ -1,0 +1,49 @@
+//! A list of short strings in a shared buffer. Allocating a `String` per cell would take longer than a short run.
+
+use std::fmt::{Display, Write};
+
+/// A list of strings stored contiguously.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct PackedStrings {
+    buffer: String,
+    ends: Vec<usize>,
+}
+
+impl PackedStrings {
+    /// Creates a list with capacity for the cells of a typical row, totaling `bytes` bytes.
+    pub(super) fn with_capacity(bytes: usize) -> PackedStrings {
+        PackedStrings {
+            buffer: String::with_capacity(bytes),
+            ends: Vec::with_capacity(48),
+        }
+    }
+
+    pub(super) fn push(&mut self, text: &str) {
+        self.push_with(|all| all.push_str(text));
+    }
+
+    pub(super) fn push_number(&mut self, number: impl Display) {
+        self.push_with(|all| write!(all, "{number}").expect("writing to a String cannot fail"));
+    }
+
+    /// Pushes the string that `write` appends to the buffer.
+    pub(super) fn push_with(&mut self, write: impl FnOnce(&mut String)) {
+        write(&mut self.buffer);
+        self.ends.push(self.buffer.len());
+    }
+
+    pub(super) fn pop(&mut self) {
+        self.ends.pop();
+        self.buffer.truncate(self.ends.last().map_or(0, |end| *end));
+    }
+
+    #[inline]
+    pub(super) fn at(&self, index: usize) -> &str {
+        let start = index.checked_sub(1).map_or(0, |before| self.ends[before]);
+        &self.buffer[start..self.ends[index]]
+    }
+
+    pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = &str> {
+        (0..self.ends.len()).map(|index| self.at(index))
+    }
+}

@@ -1,0 +1,188 @@
+//! Binary encoding of a trace chunk: a string table followed by the events.
+//!
+//! Event IDs and timestamps grow slowly, so they are delta-encoded against the previous event. Most deltas take one or
+//! two bytes. Deltas use wrapping arithmetic, so any pair of values can be encoded.
+
+use serde::{Deserialize, Serialize};
+use sim_core::kernel::id::NodeId;
+use sim_core::kernel::time::SimTime;
+use sim_core::trace::{EVENTS_PER_CHUNK, TextId, Trace, TraceEvent, TraceEventKind};
+
+/// A delta-encoded event.
+#[derive(Serialize, Deserialize)]
+struct EncodedEvent {
+    /// Event ID minus the previous event's ID.
+    id: u64,
+    /// Event ID minus the ID of its cause.
+    cause: u64,
+    /// Nanoseconds since the previous event.
+    at: u64,
+    node: NodeId,
+    /// The event kind. The message ID is relative to the previous message ID, the string ID indexes this chunk's table,
+    /// and the send time is relative to the event's time.
+    what: TraceEventKind,
+}
+
+/// The previous values that the next event is delta-encoded against.
+#[derive(Default)]
+struct DeltaState {
+    id: u64,
+    at: u64,
+    msg: u64,
+}
+
+impl DeltaState {
+    fn encode(&mut self, record: &TraceEvent) -> EncodedEvent {
+        let (id, at, mut kind) = (record.id, record.at.as_nanos(), record.what);
+        if let TraceEventKind::Recv { sent, .. } = &mut kind {
+            *sent = SimTime::from_nanos(zigzag(at.wrapping_sub(sent.as_nanos())));
+        }
+        if let Some(msg) = kind.msg_mut() {
+            let previous = std::mem::replace(&mut self.msg, *msg);
+            *msg = zigzag(msg.wrapping_sub(previous));
+        }
+        let encoded = EncodedEvent {
+            id: id.wrapping_sub(self.id),
+            cause: id.wrapping_sub(record.cause),
+            at: at.wrapping_sub(self.at),
+            node: record.node,
+            what: kind,
+        };
+        (self.id, self.at) = (id, at);
+        encoded
+    }
+
+    fn decode(&mut self, encoded: EncodedEvent) -> TraceEvent {
+        let (id, at) = (
+            self.id.wrapping_add(encoded.id),
+            self.at.wrapping_add(encoded.at),
+        );
+        let mut kind = encoded.what;
+        if let TraceEventKind::Recv { sent, .. } = &mut kind {
+            *sent = SimTime::from_nanos(at.wrapping_sub(unzigzag(sent.as_nanos())));
+        }
+        if let Some(msg) = kind.msg_mut() {
+            *msg = self.msg.wrapping_add(unzigzag(*msg));
+            self.msg = *msg;
+        }
+        (self.id, self.at) = (id, at);
+        TraceEvent {
+            id,
+            cause: id.wrapping_sub(encoded.cause),
+            at: SimTime::from_nanos(at),
+            node: encoded.node,
+            what: kind,
+        }
+    }
+}
+
+/// Applies zigzag encoding, which maps 0, -1, 1, -2 to 0, 1, 2, 3.
+const fn zigzag(difference: u64) -> u64 {
+    (difference << 1) ^ (difference.cast_signed() >> 63).cast_unsigned()
+}
+
+const fn unzigzag(number: u64) -> u64 {
+    (number >> 1) ^ (number & 1).wrapping_neg()
+}
+
+/// A chunk encoder that reuses its buffers.
+#[derive(Default)]
+pub(super) struct ChunkEncoder {
+    /// For each string of the trace, its index in the chunk's table plus one, or 0 if it is absent.
+    local_ids: Vec<u32>,
+    /// The strings of the chunk, in order of first use.
+    used: Vec<usize>,
+    encoded_events: Vec<u8>,
+}
+
+impl ChunkEncoder {
+    /// Appends an encoded chunk to `out`.
+    pub(super) fn encode(
+        &mut self,
+        records: &[TraceEvent],
+        texts: &[String],
+        out: Vec<u8>,
+    ) -> postcard::Result<Vec<u8>> {
+        if self.local_ids.len() < texts.len() {
+            self.local_ids.resize(texts.len(), 0);
+        }
+        let mut previous = DeltaState::default();
+        self.encoded_events.clear();
+        for record in records {
+            let mut encoded = previous.encode(record);
+            if let Some(text) = encoded.what.text_mut() {
+                *text = self.intern(*text);
+            }
+            self.encoded_events =
+                postcard::to_extend(&encoded, std::mem::take(&mut self.encoded_events))?;
+        }
+        let mut out = postcard::to_extend(&(self.used.len() as u64), out)?;
+        for text in self.used.drain(..) {
+            out = postcard::to_extend(texts.get(text).map_or("", String::as_str), out)?;
+            self.local_ids[text] = 0;
+        }
+        out = postcard::to_extend(&(records.len() as u64), out)?;
+        out.extend_from_slice(&self.encoded_events);
+        Ok(out)
+    }
+
+    /// Returns the chunk-local ID of a string, adding it to the table if needed. An unknown ID is encoded as the empty
+    /// string.
+    fn intern(&mut self, text: TextId) -> TextId {
+        let text = text.0 as usize;
+        if self.local_ids.len() <= text {
+            self.local_ids.resize(text + 1, 0);
+        }
+        if self.local_ids[text] == 0 {
+            self.used.push(text);
+            self.local_ids[text] = u32::try_from(self.used.len()).unwrap_or(u32::MAX);
+        }
+        TextId(self.local_ids[text] - 1)
+    }
+}
+
+/// Decodes a chunk into `into`, replacing its contents. Event IDs must be greater than `last`.
+///
+/// # Errors
+/// Returns a description of the problem if the chunk is malformed.
+pub(super) fn decode(bytes: &[u8], last: u64, into: &mut Trace) -> Result<(), &'static str> {
+    const MALFORMED: &str = "invalid chunk encoding";
+    // Every string is used by an event, which bounds the reader's memory use.
+    const TOO_MANY_TEXTS: &str = "the chunk has more strings than events";
+    into.records.clear();
+    into.texts.clear();
+    let (count, mut rest) = postcard::take_from_bytes::<u64>(bytes).map_err(|_| MALFORMED)?;
+    if count > EVENTS_PER_CHUNK as u64 {
+        return Err(TOO_MANY_TEXTS);
+    }
+    for _ in 0..count {
+        let (text, remaining) = postcard::take_from_bytes::<&str>(rest).map_err(|_| MALFORMED)?;
+        into.texts.push(text.to_owned());
+        rest = remaining;
+    }
+    let (count, mut rest) = postcard::take_from_bytes::<u64>(rest).map_err(|_| MALFORMED)?;
+    let (mut previous, mut last) = (DeltaState::default(), last);
+    for _ in 0..count {
+        let (encoded, remaining) =
+            postcard::take_from_bytes::<EncodedEvent>(rest).map_err(|_| MALFORMED)?;
+        let mut record = previous.decode(encoded);
+        let text = record.what.text_mut();
+        if text.is_some_and(|text| text.0 as usize >= into.texts.len()) {
+            return Err("an event refers to a missing string");
+        }
+        if record.id <= last {
+            return Err("events are out of order");
+        }
+        last = record.id;
+        into.records.push(record);
+        rest = remaining;
+    }
+    if into.texts.len() > into.records.len() {
+        return Err(TOO_MANY_TEXTS);
+    }
+    if rest.is_empty() {
+        Ok(())
+    } else {
+        Err(MALFORMED)
+    }
+}

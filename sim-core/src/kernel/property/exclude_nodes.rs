@@ -1,0 +1,48 @@
+//! Restricts a property to a subset of the nodes.
+
+use std::mem::take;
+
+use super::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
+use crate::kernel::id::NodeId;
+use crate::kernel::port::Port;
+
+/// A wrapper that excludes some nodes from a property. The property requires nothing of those nodes and ignores their
+/// indications.
+#[derive(Hash)]
+pub struct ExcludeNodes<P: Port> {
+    property: Box<dyn Property<P>>,
+    /// The nodes to exclude. The list is drained into the checker before the first observation.
+    excluded: Vec<NodeId>,
+}
+
+impl<P: Port> ExcludeNodes<P> {
+    /// Wraps `property` so that it applies to all nodes except `excluded`.
+    #[must_use]
+    pub const fn new(property: Box<dyn Property<P>>, excluded: Vec<NodeId>) -> Self {
+        ExcludeNodes { property, excluded }
+    }
+}
+
+impl<P: Port> Clone for ExcludeNodes<P> {
+    fn clone(&self) -> Self {
+        ExcludeNodes::new(self.property.fork(), self.excluded.clone())
+    }
+}
+
+impl<P: Port> Property<P> for ExcludeNodes<P> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, P>,
+    ) -> Result<(), Violation> {
+        for node in take(&mut self.excluded) {
+            self.property
+                .observe(moment, &Observation::Excluded(node))?;
+        }
+        self.property.observe(moment, observation)
+    }
+
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        self.property.finish(end)
+    }
+}

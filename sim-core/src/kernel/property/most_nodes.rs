@@ -1,0 +1,90 @@
+//! Relaxes a property so that it only has to hold for most nodes.
+
+use std::collections::BTreeSet;
+
+use super::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
+use crate::kernel::id::NodeId;
+use crate::kernel::port::Port;
+use crate::kernel::summary::node_list;
+
+/// A wrapper that allows a limited number of nodes to violate a property. The nodes named in a violation are excluded
+/// from then on, until the limit is exceeded.
+#[derive(Hash)]
+pub struct MostNodes<P: Port> {
+    property: Box<dyn Property<P>>,
+    /// The maximum number of nodes that may be excluded.
+    max_excluded: usize,
+    excluded: BTreeSet<NodeId>,
+}
+
+impl<P: Port> MostNodes<P> {
+    /// Wraps `property` so that it must hold for all but at most `max_excluded` nodes.
+    #[must_use]
+    pub const fn new(property: Box<dyn Property<P>>, max_excluded: usize) -> Self {
+        MostNodes {
+            property,
+            max_excluded,
+            excluded: BTreeSet::new(),
+        }
+    }
+
+    /// Excludes the nodes named in `violation`. Returns the violation if that exceeds the limit, or if it names no node
+    /// that is not already excluded.
+    fn exclude(&mut self, moment: Moment, violation: Violation) -> Result<(), Violation> {
+        let before = self.excluded.len();
+        self.excluded.extend(&violation.nodes);
+        let count = self.excluded.len();
+        if count == before || count > self.max_excluded {
+            return Err(violation);
+        }
+        for node in violation.nodes {
+            self.property
+                .observe(moment, &Observation::Excluded(node))?;
+        }
+        Ok(())
+    }
+}
+
+impl<P: Port> Clone for MostNodes<P> {
+    fn clone(&self) -> Self {
+        MostNodes {
+            property: self.property.fork(),
+            max_excluded: self.max_excluded,
+            excluded: self.excluded.clone(),
+        }
+    }
+}
+
+impl<P: Port> Property<P> for MostNodes<P> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, P>,
+    ) -> Result<(), Violation> {
+        match self.property.observe(moment, observation) {
+            Ok(()) => Ok(()),
+            Err(violation) => self.exclude(moment, violation),
+        }
+    }
+
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        loop {
+            match self.property.fork().finish(end) {
+                CheckResult::Violated(violation) => {
+                    let moment = violation.since;
+                    if let Err(violation) = self.exclude(moment, violation) {
+                        return CheckResult::Violated(violation);
+                    }
+                }
+                CheckResult::Held(summary) if !self.excluded.is_empty() => {
+                    let excluded: Vec<NodeId> = self.excluded.iter().copied().collect();
+                    return CheckResult::Held(format!(
+                        "excluding {}: {summary}",
+                        node_list(&excluded)
+                    ));
+                }
+                result => return result,
+            }
+        }
+    }
+}

@@ -1,0 +1,225 @@
+//! The property and invariant checkers of a run, and the violations that they have found.
+
+use crate::kernel::id::NodeId;
+use crate::kernel::invariant::{Invariant, NodeLayer};
+use crate::kernel::port::Port;
+use crate::kernel::property::{
+    CheckResult, Measurement, Moment, Observation, Property, RunEnd, Violation,
+};
+use crate::kernel::time::SimDuration;
+
+use super::footprint::accounted_size;
+use super::outcome::PropertyVerdict;
+
+/// The checkers of a run with the top-level port `P`. Properties observe events at the port and never individual
+/// messages. Invariants, if there are any, are checked after every event.
+pub(super) struct Checkers<P: Port> {
+    entries: Vec<CheckerEntry<P>>,
+    /// Index of the first entry that collects metrics instead of checking a property.
+    metrics_from: usize,
+}
+
+struct CheckerEntry<P: Port> {
+    check: Check<P>,
+    within: SimDuration,
+    violation: Option<(Moment, Violation)>,
+}
+
+enum Check<P: Port> {
+    /// A property of the port, and a copy of its initial state for resets.
+    Property {
+        property: Box<dyn Property<P>>,
+        initial: Box<dyn Property<P>>,
+    },
+    /// A state invariant, and the number of times that it was evaluated.
+    Invariant {
+        invariant: Invariant,
+        evaluations: u64,
+    },
+}
+
+impl<P: Port> Clone for Check<P> {
+    fn clone(&self) -> Self {
+        match self {
+            Check::Property { property, initial } => Check::Property {
+                property: property.fork(),
+                initial: initial.fork(),
+            },
+            Check::Invariant {
+                invariant,
+                evaluations,
+            } => Check::Invariant {
+                invariant: invariant.clone(),
+                evaluations: *evaluations,
+            },
+        }
+    }
+}
+
+impl<P: Port> Checkers<P> {
+    pub(super) const fn new() -> Self {
+        Checkers {
+            entries: Vec::new(),
+            metrics_from: usize::MAX,
+        }
+    }
+
+    /// Returns the accounted size of all checkers and metrics, in bytes.
+    pub(super) fn bytes(&self) -> u64 {
+        let size = |entry: &CheckerEntry<P>| match &entry.check {
+            Check::Property { property, .. } => accounted_size(property),
+            Check::Invariant { .. } => 0,
+        };
+        // Checkers consist mostly of maps and short strings, which take about three times the bytes that they hash.
+        3 * self.entries.iter().map(size).sum::<u64>()
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
+    pub(super) fn watch(&mut self, property: Box<dyn Property<P>>, within: SimDuration) {
+        let initial = property.fork();
+        self.add(Check::Property { property, initial }, within);
+    }
+
+    pub(super) fn watch_invariant(&mut self, invariant: Invariant) {
+        self.add(
+            Check::Invariant {
+                invariant,
+                evaluations: 0,
+            },
+            SimDuration::ZERO,
+        );
+    }
+
+    /// Marks the most recently added property as a metric collector, which can be read during the run.
+    pub(super) fn mark_as_metric(&mut self) {
+        self.metrics_from = self.metrics_from.min(self.entries.len() - 1);
+    }
+
+    fn add(&mut self, check: Check<P>, within: SimDuration) {
+        self.entries.push(CheckerEntry {
+            check,
+            within,
+            violation: None,
+        });
+    }
+
+    pub(super) fn fork(&self) -> Self {
+        let fork = |entry: &CheckerEntry<P>| CheckerEntry {
+            check: entry.check.clone(),
+            within: entry.within,
+            violation: entry.violation.clone(),
+        };
+        Checkers {
+            entries: self.entries.iter().map(fork).collect(),
+            metrics_from: self.metrics_from,
+        }
+    }
+
+    pub(super) fn reset(&mut self) {
+        for entry in &mut self.entries {
+            match &mut entry.check {
+                Check::Property { property, initial } => *property = initial.fork(),
+                Check::Invariant { evaluations, .. } => *evaluations = 0,
+            }
+            entry.violation = None;
+        }
+    }
+
+    pub(super) fn observe(&mut self, moment: Moment, observation: &Observation<'_, P>) {
+        for entry in &mut self.entries {
+            if let (Check::Property { property, .. }, None) = (&mut entry.check, &entry.violation)
+                && let Err(violation) = property.observe(moment, observation)
+            {
+                entry.violation = Some((moment, violation));
+            }
+        }
+    }
+
+    /// Returns whether any invariant that matches `filter` has not been violated yet.
+    pub(super) fn has_unviolated(&self, filter: fn(&Invariant) -> bool) -> bool {
+        self.entries.iter().any(|entry| match &entry.check {
+            Check::Invariant { invariant, .. } => entry.violation.is_none() && filter(invariant),
+            Check::Property { .. } => false,
+        })
+    }
+
+    /// Checks the invariants after an event at `node`. Takes the layers of all nodes, and the layers of `node` before
+    /// and after the event.
+    pub(super) fn check_invariants(
+        &mut self,
+        moment: Moment,
+        node: NodeId,
+        [mut all, mut before, mut after]: [Vec<NodeLayer<'_>>; 3],
+    ) {
+        // Usually all invariants concern the same layer. Filtering once saves each of them the search.
+        let is_checked = |found: &NodeLayer<'_>| {
+            self.entries.iter().any(|entry| match &entry.check {
+                Check::Invariant { invariant, .. } => invariant.applies_to(found.layer),
+                Check::Property { .. } => false,
+            })
+        };
+        for layers in [&mut all, &mut before, &mut after] {
+            layers.retain(is_checked);
+        }
+        for entry in &mut self.entries {
+            if let (
+                Check::Invariant {
+                    invariant,
+                    evaluations,
+                },
+                None,
+            ) = (&mut entry.check, &entry.violation)
+                && let Some(result) = invariant.check(&all, (node, &before, &after))
+            {
+                *evaluations += 1;
+                if let Err(message) = result {
+                    entry.violation = Some((moment, Violation::new(moment, &[node], message)));
+                }
+            }
+        }
+    }
+
+    /// Returns the metrics collected so far.
+    pub(super) fn measure(&self, end: &RunEnd) -> Vec<Measurement> {
+        let collectors = self.entries.iter().skip(self.metrics_from);
+        let found = collectors.map(|entry| match &entry.check {
+            Check::Property { property, .. } => property.fork().finish(end),
+            Check::Invariant { .. } => CheckResult::NotExercised,
+        });
+        let measures = found.map(|result| match result {
+            CheckResult::Measured(measures) => measures,
+            _ => Vec::new(),
+        });
+        measures.flatten().collect()
+    }
+
+    pub(super) fn finish(&mut self, end: &RunEnd) -> Vec<PropertyVerdict> {
+        let verdict = |entry: &mut CheckerEntry<P>| match entry.violation.take() {
+            Some((moment, violation)) => PropertyVerdict {
+                result: CheckResult::Violated(violation),
+                violated_at: Some(moment),
+                recovery_time: None,
+            },
+            None => {
+                let end = RunEnd {
+                    within: entry.within,
+                    ..end.clone()
+                };
+                match &mut entry.check {
+                    Check::Property { property, .. } => {
+                        PropertyVerdict::from_property(&mut **property, &end)
+                    }
+                    Check::Invariant { evaluations, .. } => PropertyVerdict {
+                        result: CheckResult::held(*evaluations, "state"),
+                        violated_at: None,
+                        recovery_time: None,
+                    },
+                }
+            }
+        };
+        self.entries.iter_mut().map(verdict).collect()
+    }
+}

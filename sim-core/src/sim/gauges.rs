@@ -1,0 +1,196 @@
+//! Gauges: per-node values that can rise and fall, such as a queue length.
+
+use std::collections::BTreeMap;
+
+use crate::kernel::id::NodeId;
+use crate::kernel::time::{Moment, SimTime};
+
+/// Statistics of a gauge over a time interval, aggregated over all nodes that reported it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct GaugeStats {
+    /// Minimum value at any node.
+    pub min: u64,
+    /// Maximum value at any node.
+    pub max: u64,
+    /// Integral of the value over time in nanoseconds, summed over all nodes.
+    pub area: u128,
+    /// Observed time in nanoseconds, summed over all nodes. The time-weighted mean is `area / time`.
+    pub time: u128,
+    /// For the node with the maximum value, the time at which the gauge last rose from 0 and the event that set the
+    /// maximum. `None` if no event set it.
+    pub peak: Option<(SimTime, Moment)>,
+}
+
+impl GaugeStats {
+    const EMPTY: GaugeStats = GaugeStats {
+        min: u64::MAX,
+        max: 0,
+        area: 0,
+        time: 0,
+        peak: None,
+    };
+
+    /// Merges in the statistics of the following interval.
+    pub fn extend(&mut self, next: &GaugeStats) {
+        if self.peak.is_none() || next.max > self.max {
+            self.peak = next.peak;
+        }
+        self.min = self.min.min(next.min);
+        self.max = self.max.max(next.max);
+        self.area += next.area;
+        self.time += next.time;
+    }
+
+    fn include(&mut self, now: &GaugeValue) {
+        if self.peak.is_none() || now.value > self.max {
+            self.peak = now.set_by.map(|set| (now.rose_at, set));
+        }
+        self.min = self.min.min(now.value);
+        self.max = self.max.max(now.value);
+    }
+}
+
+/// All gauges of a run, by name.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Gauges {
+    /// Whether the `memory` gauge is enabled. Nodes do not report it, so the engine has to sample it.
+    pub(super) memory: bool,
+    by_name: BTreeMap<&'static str, GaugeState>,
+}
+
+#[derive(Clone, Debug)]
+struct GaugeState {
+    /// Current value at each node.
+    current: BTreeMap<NodeId, GaugeValue>,
+    /// Statistics since the last read.
+    stats: GaugeStats,
+}
+
+/// The current value of a gauge at one node.
+#[derive(Clone, Copy, Debug)]
+struct GaugeValue {
+    value: u64,
+    /// Time up to which the value is included in the statistics.
+    since: SimTime,
+    /// The event that set the value.
+    set_by: Option<Moment>,
+    /// Time at which the value last rose from 0.
+    rose_at: SimTime,
+}
+
+impl GaugeState {
+    /// Adds the time that has elapsed at the node's current value to the statistics.
+    fn accumulate(&mut self, node: NodeId, now: SimTime) {
+        if let Some(GaugeValue {
+            value,
+            since,
+            rose_at,
+            ..
+        }) = self.current.get_mut(&node)
+        {
+            let time = u128::from(now.since(*since).as_nanos());
+            self.stats.area += u128::from(*value) * time;
+            self.stats.time += time;
+            *since = now;
+            if *value == 0 {
+                *rose_at = now;
+            }
+        }
+    }
+}
+
+impl Gauges {
+    /// Returns empty gauges with the same settings, for a new run.
+    pub(super) fn cleared(&self) -> Gauges {
+        let memory = self.memory;
+        let by_name = BTreeMap::new();
+        Gauges { memory, by_name }
+    }
+
+    /// Sets a gauge at `node` to `value`. `event` is the event that caused the change, if any.
+    pub(super) fn set(
+        &mut self,
+        name: &'static str,
+        node: NodeId,
+        value: u64,
+        (now, event): (SimTime, Option<u64>),
+    ) {
+        let gauge = self.by_name.entry(name).or_insert_with(|| GaugeState {
+            current: BTreeMap::new(),
+            stats: GaugeStats::EMPTY,
+        });
+        gauge.accumulate(node, now);
+        let rose_at = gauge.current.get(&node).map_or(now, |known| known.rose_at);
+        let now = GaugeValue {
+            value,
+            since: now,
+            set_by: event.map(|event| Moment { at: now, event }),
+            rose_at,
+        };
+        gauge.stats.include(&now);
+        gauge.current.insert(node, now);
+    }
+
+    /// Removes a stopped node from all gauges.
+    pub(super) fn remove_node(&mut self, node: NodeId, now: SimTime) {
+        for gauge in self.by_name.values_mut() {
+            gauge.accumulate(node, now);
+            gauge.current.remove(&node);
+        }
+    }
+
+    /// Returns the statistics of each gauge since the previous call, and starts a new interval.
+    pub(super) fn read(&mut self, now: SimTime) -> Vec<(&'static str, GaugeStats)> {
+        let read = |(name, gauge): (&&'static str, &mut GaugeState)| {
+            let nodes: Vec<NodeId> = gauge.current.keys().copied().collect();
+            for node in nodes {
+                gauge.accumulate(node, now);
+            }
+            let stats = std::mem::replace(&mut gauge.stats, GaugeStats::EMPTY);
+            for now in gauge.current.values() {
+                gauge.stats.include(now);
+            }
+            (*name, stats)
+        };
+        self.by_name.iter_mut().map(read).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::time::SimDuration;
+
+    fn at(ns: u64) -> SimTime {
+        SimTime::ZERO.after(SimDuration::from_nanos(ns))
+    }
+
+    #[test]
+    fn mean_is_time_weighted_across_nodes() {
+        let mut gauges = Gauges::default();
+        gauges.set("queue", NodeId(0), 0, (at(0), Some(1)));
+        gauges.set("queue", NodeId(1), 4, (at(10), Some(2)));
+        gauges.set("queue", NodeId(0), 2, (at(30), Some(3)));
+        let moment = |ns, event| Moment { at: at(ns), event };
+        let first = GaugeStats {
+            min: 0,
+            max: 4,
+            area: 4 * 40 + 2 * 20,
+            time: 50 + 40,
+            peak: Some((at(10), moment(10, 2))),
+        };
+        assert_eq!(gauges.read(at(50)), [("queue", first)]);
+        gauges.remove_node(NodeId(1), at(60));
+        let second = GaugeStats {
+            min: 2,
+            max: 4,
+            area: 2 * 50 + 4 * 10,
+            time: 60,
+            peak: first.peak,
+        };
+        assert_eq!(gauges.read(at(100)), [("queue", second)]);
+        let mut merged = first;
+        merged.extend(&second);
+        assert_eq!((merged.min, merged.max, merged.time), (0, 4, 150));
+    }
+}

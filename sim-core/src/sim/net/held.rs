@@ -1,0 +1,90 @@
+//! Messages that a reliable link buffers until a partition heals.
+
+use std::rc::Rc;
+
+use crate::kernel::id::NodeId;
+use crate::kernel::time::SimDuration;
+use crate::trace::TraceEventKind;
+
+use super::transit::Transit;
+use crate::sim::engine::AnyEngine;
+use crate::sim::event_log::EventKind;
+
+/// A message copy that is waiting for a partition to heal.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct HeldMessage {
+    from: NodeId,
+    pub(super) to: NodeId,
+    /// Slot of the message.
+    pub(super) slot: u32,
+    /// The network delay after release, and the additional delay from a Byzantine sender.
+    delay: [SimDuration; 2],
+    /// Whether the copy has a scripted delay. That disruption lasts until the copy arrives.
+    is_delayed: bool,
+}
+
+impl HeldMessage {
+    /// Returns the total delay after release.
+    pub(super) fn total_delay(&self) -> SimDuration {
+        let [network_delay, sender_delay] = self.delay.map(SimDuration::as_nanos);
+        SimDuration::from_nanos(network_delay.saturating_add(sender_delay))
+    }
+}
+
+impl AnyEngine<'_> {
+    /// Holds a copy until the partition heals.
+    pub(crate) fn hold(&mut self, copy: Transit, fault: u32, delay: [SimDuration; 2]) {
+        let Transit { from, to, slot, .. } = copy;
+        self.event_log.counters_mut().held += 1;
+        self.record_copy_event(EventKind::Hold, to, slot, fault, |msg, text| {
+            TraceEventKind::Hold {
+                msg,
+                to,
+                text,
+                fault,
+            }
+        });
+        self.net.held.push(HeldMessage {
+            from,
+            to,
+            slot,
+            delay,
+            is_delayed: copy.extra_delay > SimDuration::ZERO,
+        });
+    }
+
+    /// Releases the held copies that no partition blocks any longer, in the order in which they were sent.
+    pub(crate) fn release_held(&mut self) {
+        let network = Rc::clone(&self.net.model);
+        for held in std::mem::take(&mut self.net.held) {
+            let HeldMessage {
+                from,
+                to,
+                slot,
+                delay,
+                is_delayed,
+            } = held;
+            if self.faults.partition_between(from, to).is_some() {
+                self.net.held.push(held);
+                continue;
+            }
+            let copy = Transit {
+                from,
+                to,
+                slot,
+                ordinal: 0,
+                size: 0,
+                extra_delay: SimDuration::ZERO,
+            };
+            let model = network.channel_model(from, to);
+            let at = self.arrival_time(&network, model, copy, self.scheduler.now(), delay);
+            if is_delayed {
+                self.disrupt(self.event_log.last_event(), at);
+            }
+            if self.schedule_arrival(to, at, slot) == 0 {
+                let remaining = self.net.in_flight.get(slot).remaining;
+                self.set_expected_copies(slot, remaining - 1);
+            }
+        }
+    }
+}

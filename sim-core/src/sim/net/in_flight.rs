@@ -1,0 +1,378 @@
+//! Metadata of the messages in flight. The cluster stores each payload once for all receivers.
+
+use crate::kernel::id::NodeId;
+use crate::kernel::overlay::Overlay;
+use crate::kernel::port::Group;
+use crate::kernel::time::SimTime;
+
+use crate::sim::cluster::ValueRef;
+use crate::sim::schedule::ScheduledEvent;
+use crate::sim::slab::Slab;
+
+/// The metadata of one unicast or multicast.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Envelope {
+    /// Slot of the payload.
+    pub(crate) body: u32,
+    /// The claimed sender (`from`) and the actual sender (`sender`).
+    pub(crate) from: NodeId,
+    pub(crate) sender: NodeId,
+    pub(crate) to: Group,
+    /// Sequence number among the sender's sends, used as the ordinal for random draws.
+    pub(crate) ordinal: u32,
+    /// Index of the first copy among the receivers. Nonzero if a fault has split the multicast.
+    pub(crate) start: u32,
+    /// Send time.
+    pub(crate) sent_at: SimTime,
+    /// Event number and message number of the first copy. The other copies are numbered consecutively in receiver
+    /// order.
+    pub(crate) first_event: u64,
+    pub(crate) first_message: u64,
+    /// Length of the causal chain of network messages that led to this one, excluding itself.
+    pub(crate) depth: u32,
+    /// Number of copies that have not arrived yet.
+    pub(crate) remaining: u32,
+    /// Payload size in bytes of the canonical encoding.
+    pub(crate) size: u32,
+}
+
+/// Accounted overhead per message in bytes, somewhat above the actual size on a 64-bit machine. Do not change it,
+/// because it determines when a run hits the memory limit.
+const BYTES_PER_MESSAGE: u64 = 104;
+
+impl Envelope {
+    /// Returns the accounted size in bytes.
+    #[inline]
+    fn bytes(&self) -> u64 {
+        BYTES_PER_MESSAGE + u64::from(self.size)
+    }
+
+    /// Returns the index of the copy for `receiver` among the copies of this message.
+    #[inline]
+    pub(crate) fn copy_index(&self, receiver: NodeId, overlay: &Overlay) -> u64 {
+        let index = self.to.receiver_index(self.sender, receiver, overlay);
+        u64::from(index - self.start)
+    }
+}
+
+/// Compact metadata for a unicast that is only delayed and is not traced. It takes 16 bytes instead of 72, which halves
+/// the total memory with a million messages in flight (benchmark W2 at 10^6: 41 bytes per message instead of 81).
+#[derive(Clone, Copy, Debug)]
+struct CompactUnicast {
+    from: NodeId,
+    /// Length of the causal chain of messages, including this one.
+    depth: u32,
+    size: u16,
+    /// The 48-bit message number, split in two to avoid 8-byte alignment. At one message per microsecond, 48 bits last
+    /// for nine years.
+    high: u16,
+    low: u32,
+}
+
+const EMPTY_UNICAST: CompactUnicast = CompactUnicast {
+    from: NodeId(0),
+    depth: 0,
+    size: 0,
+    high: 0,
+    low: 0,
+};
+
+/// A message copy that is arriving at a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ArrivingCopy {
+    /// Slot of the payload, which is freed after the last copy.
+    pub(crate) body: u32,
+    pub(crate) last: bool,
+    /// Claimed sender.
+    pub(crate) from: NodeId,
+    /// Actual sender and its send ordinal. The ordinal is needed only for receive omissions.
+    pub(crate) sender: NodeId,
+    pub(crate) ordinal: u32,
+    /// Whether the node sent the message to itself.
+    pub(crate) is_loopback: bool,
+    /// Message number and number of the send event. The latter is needed only for tracing.
+    pub(crate) number: u64,
+    pub(crate) event: u64,
+    /// Send time, needed only for tracing.
+    pub(crate) sent_at: SimTime,
+    /// Length of the causal chain of network messages, including this one.
+    pub(crate) depth: u32,
+}
+
+/// All messages in flight.
+#[derive(Clone, Debug)]
+pub(crate) struct InFlight {
+    messages: Slab<Envelope>,
+    /// Compact unicasts, indexed by the slot of their payload.
+    unicasts: Vec<CompactUnicast>,
+    /// Total accounted size in bytes.
+    bytes: u64,
+    /// Number of copies that have not arrived yet.
+    copies: u64,
+}
+
+impl InFlight {
+    pub(crate) const fn new() -> Self {
+        InFlight {
+            messages: Slab::new(),
+            unicasts: Vec::new(),
+            bytes: 0,
+            copies: 0,
+        }
+    }
+
+    /// Returns the number of copies that have not arrived yet.
+    pub(crate) const fn copies(&self) -> u64 {
+        self.copies
+    }
+
+    /// Returns the total accounted size in bytes.
+    pub(crate) const fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// Returns the total number of slots, occupied or vacant.
+    #[inline]
+    pub(crate) fn slots(&self) -> usize {
+        self.messages.len() + self.unicasts.len()
+    }
+
+    /// Removes all messages and keeps the allocations.
+    pub(crate) fn clear(&mut self) {
+        self.messages.clear();
+        self.unicasts.clear();
+        self.bytes = 0;
+        self.copies = 0;
+    }
+
+    /// Inserts a message and returns its slot.
+    #[inline]
+    pub(crate) fn insert(&mut self, message: Envelope) -> u32 {
+        self.bytes += message.bytes();
+        self.messages.insert(message)
+    }
+
+    /// Inserts a unicast in compact form. Returns `false` if its size or number does not fit, in which case the caller
+    /// must insert a full envelope. `depth` is the length of the causal chain that led to the message.
+    #[inline]
+    pub(crate) fn insert_unicast(
+        &mut self,
+        body: u32,
+        from: NodeId,
+        [size, depth]: [u32; 2],
+        number: u64,
+    ) -> bool {
+        let (Ok(high), Ok(size)) = (u16::try_from(number >> 32), u16::try_from(size)) else {
+            return false;
+        };
+        self.bytes += BYTES_PER_MESSAGE + u64::from(size);
+        self.copies += 1;
+        let unicast = CompactUnicast {
+            from,
+            depth: depth.saturating_add(1),
+            size,
+            high,
+            low: low_half(number),
+        };
+        let slot = body as usize;
+        if self.unicasts.len() <= slot {
+            self.unicasts.resize(slot + 1, EMPTY_UNICAST);
+        }
+        self.unicasts[slot] = unicast;
+        true
+    }
+
+    /// Sets the number of copies that will arrive. If it is zero, removes the message and returns the slot of its
+    /// payload, which the caller must free.
+    #[must_use]
+    pub(crate) fn set_remaining(&mut self, slot: u32, copies: u32) -> Option<u32> {
+        let message = self.messages.get_mut(slot);
+        message.remaining = copies;
+        self.copies += u64::from(copies);
+        if copies > 0 {
+            return None;
+        }
+        self.bytes -= message.bytes();
+        Some(self.messages.remove(slot).body)
+    }
+
+    /// Returns the message in an occupied slot.
+    #[inline]
+    pub(crate) fn get(&self, slot: u32) -> &Envelope {
+        self.messages.get(slot)
+    }
+
+    /// Returns the claimed sender, the actual sender and the payload of a scheduled message.
+    pub(crate) fn message(&self, due: ScheduledEvent) -> (NodeId, NodeId, ValueRef) {
+        match due {
+            ScheduledEvent::Unicast(slot) => {
+                let from = self.unicasts[slot as usize].from;
+                (from, from, ValueRef::Message(slot))
+            }
+            ScheduledEvent::Message(slot) => {
+                let message = self.messages.get(slot);
+                (
+                    message.from,
+                    message.sender,
+                    ValueRef::Message(message.body),
+                )
+            }
+            _ => unreachable!("only message events are in flight"),
+        }
+    }
+
+    /// Loads the metadata for the given upcoming events into the CPU cache.
+    pub(crate) fn prefetch(&self, next: &[(NodeId, ScheduledEvent)]) -> u32 {
+        next.iter().fold(0, |checksum, (_, due)| {
+            checksum
+                ^ match due {
+                    ScheduledEvent::Unicast(slot) => self.unicasts[*slot as usize].depth,
+                    ScheduledEvent::Message(slot) => self.messages.get(*slot).depth,
+                    _ => 0,
+                }
+        })
+    }
+
+    /// Takes the copy that arrives at `node`. The last copy removes the message.
+    #[inline(always)]
+    pub(crate) fn arrive(&mut self, slot: u32, node: NodeId, overlay: &Overlay) -> ArrivingCopy {
+        let message = self.messages.get_mut(slot);
+        message.remaining -= 1;
+        self.copies -= 1;
+        // A forged sender applies only to other receivers. A node recognizes its own messages.
+        let is_loopback = message.sender == node;
+        let index = message.copy_index(node, overlay);
+        let arriving = ArrivingCopy {
+            body: message.body,
+            last: message.remaining == 0,
+            from: if is_loopback { node } else { message.from },
+            sender: message.sender,
+            ordinal: message.ordinal,
+            is_loopback,
+            number: message.first_message + index,
+            event: message.first_event + index,
+            sent_at: message.sent_at,
+            // Saturate, because a datagram from a real network can contain any depth.
+            depth: message.depth.saturating_add(u32::from(!is_loopback)),
+        };
+        if arriving.last {
+            self.bytes -= message.bytes();
+            self.messages.remove(slot);
+        }
+        arriving
+    }
+
+    /// Takes a unicast that was stored in compact form.
+    #[inline(always)]
+    pub(crate) fn arrive_unicast(&mut self, slot: u32) -> ArrivingCopy {
+        let CompactUnicast {
+            from,
+            depth,
+            size,
+            high,
+            low,
+        } = self.unicasts[slot as usize];
+        self.bytes -= BYTES_PER_MESSAGE + u64::from(size);
+        self.copies -= 1;
+        ArrivingCopy {
+            body: slot,
+            last: true,
+            from,
+            sender: from,
+            ordinal: 0,
+            is_loopback: false,
+            number: u64::from(high) << 32 | u64::from(low),
+            event: 0,
+            sent_at: SimTime::ZERO,
+            depth,
+        }
+    }
+}
+
+#[inline]
+#[expect(
+    clippy::cast_possible_truncation,
+    reason = "the high bits are stored separately"
+)]
+const fn low_half(number: u64) -> u32 {
+    number as u32
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn message(to: Group, number: u64, depth: u32) -> Envelope {
+        Envelope {
+            body: 3,
+            from: NodeId(1),
+            sender: NodeId(1),
+            to,
+            ordinal: 5,
+            start: 0,
+            sent_at: SimTime::ZERO,
+            first_event: 0,
+            first_message: number,
+            depth,
+            remaining: 1,
+            size: 4,
+        }
+    }
+
+    /// The compact form and the full form produce the same arrival.
+    #[test]
+    fn compact_unicast_matches_full_envelope() {
+        let (to, overlay) = (NodeId(2), Overlay::complete(4));
+        for (number, depth) in [
+            (1, 0),
+            ((1 << 48) - 1, 9),
+            (1 << 40 | 77, 65_535),
+            (7, u32::MAX - 1),
+        ] {
+            let message = Envelope {
+                ordinal: 0,
+                ..message(Group::One(to), number, depth)
+            };
+            let mut in_flight = InFlight::new();
+            assert!(in_flight.insert_unicast(3, NodeId(1), [4, depth], number));
+            let slot = in_flight.insert(message);
+            assert_eq!(in_flight.set_remaining(slot, 1), None);
+            assert_eq!(in_flight.bytes(), 2 * 108);
+            let compact = in_flight.arrive_unicast(3);
+            let full = in_flight.arrive(slot, to, &overlay);
+            assert_eq!(compact, full);
+            assert_eq!((full.number, full.depth), (number, depth + 1));
+            assert_eq!(in_flight.bytes(), 0);
+        }
+    }
+
+    #[test]
+    fn oversized_unicast_is_not_stored_compactly() {
+        let mut in_flight = InFlight::new();
+        for (size, number) in [(65_536, 1), (4, 1 << 48)] {
+            assert!(!in_flight.insert_unicast(3, NodeId(1), [size, 0], number));
+        }
+        assert_eq!(in_flight.bytes(), 0);
+    }
+
+    #[test]
+    fn compact_unicast_is_16_bytes() {
+        assert_eq!(size_of::<CompactUnicast>(), 16);
+    }
+
+    /// The message is removed when its last copy arrives.
+    #[test]
+    fn last_copy_removes_message() {
+        let overlay = Overlay::complete(4);
+        let mut in_flight = InFlight::new();
+        let slot = in_flight.insert(message(Group::Others, 10, 0));
+        assert_eq!(in_flight.set_remaining(slot, 3), None);
+        assert_eq!(in_flight.copies(), 3);
+        let arrive = |node| in_flight.arrive(slot, NodeId(node), &overlay);
+        let arrived = [3, 0, 2].map(arrive).map(|copy| (copy.number, copy.last));
+        assert_eq!(arrived, [(12, false), (10, false), (11, true)]);
+        let slot = in_flight.insert(message(Group::Others, 10, 0));
+        assert_eq!(in_flight.set_remaining(slot, 0), Some(3), "no copy arrives");
+        assert_eq!(in_flight.bytes(), 0);
+    }
+}

@@ -1,0 +1,164 @@
+//! The simulated network: its model, its channel state and the messages in flight.
+
+mod byzantine;
+mod channels;
+mod held;
+mod in_flight;
+pub(crate) mod link_trace;
+pub(crate) mod model;
+mod packets;
+mod receive;
+pub(crate) mod script;
+mod send;
+mod transit;
+
+use std::rc::Rc;
+
+use crate::kernel::canonical::StableHasher;
+use crate::kernel::id::NodeId;
+use crate::kernel::random::{DrawKey, Purpose};
+use crate::kernel::time::{SimDuration, SimTime};
+
+use crate::sim::cluster::ValueRef;
+use crate::sim::faults::fault::{Action, Fault};
+use crate::sim::schedule::ScheduledEvent;
+use crate::sim::setup::Setup;
+use channels::Channels;
+use held::HeldMessage;
+use in_flight::InFlight;
+use model::NetworkModel;
+use script::SendCounts;
+
+/// A tag bit that selects a second, independent random stream under the same key.
+pub(crate) const SECOND_DRAW: u64 = 1 << 63;
+
+/// The network model of a run and its runtime state.
+#[derive(Clone)]
+pub(crate) struct NetworkState {
+    model: Rc<NetworkModel>,
+    in_flight: InFlight,
+    channels: Channels,
+    /// Send counters for matching copies against a message script.
+    send_counts: SendCounts,
+    /// Copies that are waiting for a partition to heal.
+    held: Vec<HeldMessage>,
+    keys: NetworkKeys,
+    /// Whether the network model is stateless and the same for all channels.
+    is_uniform: bool,
+    /// Whether the network is uniform and only delays messages. Always `false` in real-time mode.
+    only_delays: bool,
+    /// Whether unicasts can be stored in compact form. Requires `only_delays` and no omission faults.
+    compact_unicasts: bool,
+}
+
+/// Keys for the random draws of the network model.
+#[derive(Clone, Copy, Debug)]
+struct NetworkKeys {
+    loss: DrawKey,
+    duplicate: DrawKey,
+    delay: DrawKey,
+    burst: DrawKey,
+    corrupt: DrawKey,
+}
+
+impl NetworkState {
+    pub(crate) fn new(setup: &Setup, is_real_time: bool) -> NetworkState {
+        let only_delays = setup.network.only_delays() && !is_real_time;
+        let is_omission = |fault: &Fault| matches!(fault.action, Action::Omit { .. });
+        let key = |purpose| DrawKey::new(setup.seed, purpose);
+        NetworkState {
+            is_uniform: setup.network.is_uniform(),
+            only_delays,
+            compact_unicasts: only_delays && !setup.faults.iter().any(is_omission),
+            model: Rc::new(setup.network.clone()),
+            in_flight: InFlight::new(),
+            channels: Channels::default(),
+            send_counts: SendCounts::default(),
+            held: Vec::new(),
+            keys: NetworkKeys {
+                loss: key(Purpose::Loss),
+                duplicate: key(Purpose::Duplicate),
+                delay: key(Purpose::Delay),
+                burst: key(Purpose::Burst),
+                corrupt: key(Purpose::Corrupt),
+            },
+        }
+    }
+
+    /// Resets to an empty network with a new setup, and keeps the allocations for messages in flight.
+    pub(crate) fn reset(&mut self, setup: &Setup) {
+        let mut in_flight = std::mem::replace(&mut self.in_flight, InFlight::new());
+        in_flight.clear();
+        *self = NetworkState {
+            in_flight,
+            ..NetworkState::new(setup, false)
+        };
+    }
+
+    pub(crate) fn model(&self) -> Rc<NetworkModel> {
+        Rc::clone(&self.model)
+    }
+
+    /// Returns the accounted size of the messages in flight, in bytes.
+    #[inline]
+    pub(crate) const fn bytes(&self) -> u64 {
+        self.in_flight.bytes()
+    }
+
+    /// Returns the number of copies that have not arrived yet.
+    pub(crate) const fn copies(&self) -> u64 {
+        self.in_flight.copies()
+    }
+
+    /// Returns the number of message slots, which approximates the number of messages in flight.
+    #[inline]
+    pub(crate) fn slots(&self) -> usize {
+        self.in_flight.slots()
+    }
+
+    /// Returns the number of copies that are waiting for a partition to heal.
+    #[inline]
+    pub(crate) fn held(&self) -> usize {
+        self.held.len()
+    }
+
+    /// Returns the number of channels that have state.
+    #[inline]
+    pub(crate) fn channels(&self) -> usize {
+        self.channels.len()
+    }
+
+    /// Loads the metadata for the given upcoming events into the CPU cache.
+    pub(crate) fn prefetch(&self, next: &[(NodeId, ScheduledEvent)]) -> u32 {
+        self.in_flight.prefetch(next)
+    }
+
+    /// Returns the claimed sender, the actual sender and the payload of a scheduled message.
+    pub(crate) fn message(&self, due: ScheduledEvent) -> (NodeId, NodeId, ValueRef) {
+        self.in_flight.message(due)
+    }
+
+    /// Iterates over the held messages, each with its receiver and its delay after release.
+    pub(crate) fn held_messages(
+        &self,
+    ) -> impl Iterator<Item = (ScheduledEvent, NodeId, SimDuration)> {
+        let message = |held: &HeldMessage| {
+            (
+                ScheduledEvent::Message(held.slot),
+                held.to,
+                held.total_delay(),
+            )
+        };
+        self.held.iter().map(message)
+    }
+
+    /// Hashes the channel state, with times relative to `now`.
+    pub(crate) fn hash_channels(&self, now: SimTime, hash: &mut StableHasher) {
+        self.channels.hash(now, hash);
+        // A link trace varies over time, so the absolute time is part of the state.
+        if self.model.is_recorded() {
+            hash.write_word(now.as_nanos());
+        }
+        self.send_counts.hash(hash);
+    }
+}

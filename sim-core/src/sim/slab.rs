@@ -1,0 +1,150 @@
+//! A slab allocator that identifies each value by its slot number.
+
+/// Contiguous storage for values of one type. Free slots are reused in LIFO order, so the steady state allocates
+/// nothing and has good cache locality.
+#[derive(Clone, Debug)]
+pub(super) struct Slab<T> {
+    slots: Vec<Slot<T>>,
+    /// Head of the free list, or [`NONE`].
+    next_free: u32,
+}
+
+/// One slot of a slab. If `T` has a niche for the discriminant and room for the link, a slot is no larger than `T`.
+#[derive(Clone, Debug)]
+enum Slot<T> {
+    Occupied(T),
+    /// A vacant slot, with the number of the next one in the free list.
+    Vacant(u32),
+}
+
+/// Sentinel for "no slot".
+pub(super) const NONE: u32 = u32::MAX;
+
+impl<T> Slab<T> {
+    pub(super) const fn new() -> Self {
+        Slab {
+            slots: Vec::new(),
+            next_free: NONE,
+        }
+    }
+
+    /// Returns the total number of slots, occupied or vacant.
+    #[inline]
+    pub(super) fn len(&self) -> usize {
+        self.slots.len()
+    }
+
+    /// Counts the occupied slots in linear time.
+    pub(super) fn occupied(&self) -> usize {
+        let is_occupied = |slot: &&Slot<T>| matches!(slot, Slot::Occupied(_));
+        self.slots.iter().filter(is_occupied).count()
+    }
+
+    /// Returns whether a slot holds a value.
+    #[inline]
+    pub(super) fn is_occupied(&self, index: u32) -> bool {
+        matches!(self.slots.get(index as usize), Some(Slot::Occupied(_)))
+    }
+
+    /// Removes all values and keeps the allocation.
+    pub(super) fn clear(&mut self) {
+        self.slots.clear();
+        self.next_free = NONE;
+    }
+
+    /// Inserts a value and returns its slot.
+    #[inline]
+    pub(super) fn insert(&mut self, value: T) -> u32 {
+        let index = self.next_free;
+        if let Some(slot) = self.slots.get_mut(index as usize) {
+            if let Slot::Vacant(next) = *slot {
+                self.next_free = next;
+            }
+            *slot = Slot::Occupied(value);
+            return index;
+        }
+        let index =
+            u32::try_from(self.slots.len()).expect("a slab should have fewer than 2^32 slots");
+        self.slots.push(Slot::Occupied(value));
+        index
+    }
+
+    /// Returns the value in a slot.
+    ///
+    /// # Panics
+    /// Panics if the slot is vacant. The caller must own the slot.
+    #[inline]
+    pub(super) fn get(&self, index: u32) -> &T {
+        match &self.slots[index as usize] {
+            Slot::Occupied(value) => value,
+            Slot::Vacant(_) => panic_vacant_slot(),
+        }
+    }
+
+    /// Returns a mutable reference to the value in a slot.
+    ///
+    /// # Panics
+    /// Panics if the slot is vacant.
+    #[inline]
+    pub(super) fn get_mut(&mut self, index: u32) -> &mut T {
+        match &mut self.slots[index as usize] {
+            Slot::Occupied(value) => value,
+            Slot::Vacant(_) => panic_vacant_slot(),
+        }
+    }
+
+    /// Removes and returns the value in a slot.
+    ///
+    /// # Panics
+    /// Panics if the slot is vacant.
+    #[inline]
+    pub(super) fn remove(&mut self, index: u32) -> T {
+        let slot = &mut self.slots[index as usize];
+        let Slot::Occupied(value) = std::mem::replace(slot, Slot::Vacant(self.next_free)) else {
+            panic_vacant_slot()
+        };
+        self.next_free = index;
+        value
+    }
+}
+
+#[cold]
+#[inline(never)]
+fn panic_vacant_slot() -> ! {
+    panic!("accessed a vacant slot")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use core::num::NonZeroU32;
+
+    #[test]
+    fn slots_are_reused_in_lifo_order() {
+        let mut slab = Slab::new();
+        let [a, b, c] = ['a', 'b', 'c'].map(|value| slab.insert(value));
+        assert_eq!((slab.remove(a), slab.remove(c)), ('a', 'c'));
+        *slab.get_mut(b) = 'B';
+        let reused = ['d', 'e', 'f'].map(|value| slab.insert(value));
+        assert_eq!(reused, [c, a, 3]);
+        assert_eq!(
+            [b, c, a, 3].map(|slot| *slab.get(slot)),
+            ['B', 'd', 'e', 'f']
+        );
+        assert_eq!(slab.len(), 4);
+    }
+
+    #[test]
+    fn slot_is_no_larger_than_its_value() {
+        assert_eq!(size_of::<Slot<(NonZeroU32, u32)>>(), 8);
+    }
+
+    #[test]
+    #[should_panic(expected = "accessed a vacant slot")]
+    fn accessing_vacant_slot_panics() {
+        let mut slab = Slab::new();
+        let slot = slab.insert(1);
+        slab.remove(slot);
+        slab.get(slot);
+    }
+}

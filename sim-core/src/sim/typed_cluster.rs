@@ -1,0 +1,561 @@
+//! The typed implementation of [`Cluster`]. It stores the programs, the disks and all pending protocol values.
+
+use std::hash::{Hash, Hasher};
+use std::rc::Rc;
+
+use crate::kernel::canonical::{StableHasher, digest};
+use crate::kernel::disk::{Boot, Disk};
+use crate::kernel::env::{ChoiceSource, Env};
+use crate::kernel::id::NodeId;
+use crate::kernel::invariant::{Invariant, NodeLayer};
+use crate::kernel::port::{Arrival, Ind, Req, Transmit};
+use crate::kernel::property::{Measurement, Moment, Observation, Property, RunEnd};
+use crate::kernel::protocol::{Effect, Emit, Event, Node, Protocol};
+use crate::kernel::time::SimDuration;
+use crate::kernel::wire;
+
+use super::checkers::Checkers;
+use super::cluster::{
+    Cluster, ErasedEffect, ErasedEvent, ErasedObservation, ErasedValue, HandlerContext,
+    Transmission, ValueRef,
+};
+use super::engine::node_id;
+use super::footprint::{SizeEstimator, accounted_size};
+use super::outcome::PropertyVerdict;
+use super::real_time::BootState;
+use super::schedule::ScheduledEvent;
+use super::slab::Slab;
+
+/// A factory that builds the program of a node.
+pub(super) type ProgramFactory<'p, P> = Rc<dyn Fn(NodeId) -> P + 'p>;
+
+/// The nodes of a run with their concrete protocol type.
+pub(super) struct TypedCluster<'p, P: Node> {
+    build: ProgramFactory<'p, P>,
+    processes: Vec<Process<P>>,
+    values: Values<P>,
+    jobs: Vec<JobRequest<Req<P::Offers>>>,
+    checkers: Checkers<P::Offers>,
+    /// State of a node before the current event, for invariants over state transitions.
+    previous_state: Option<(NodeId, P)>,
+}
+
+/// The state of one node. [`TypedCluster::prefetch`] relies on the program being first and the counters last.
+#[repr(C)]
+struct Process<P: Protocol> {
+    program: P,
+    /// Disk contents that survive any crash.
+    disk: P::Disk,
+    /// Number of random choices and of sends across all incarnations. These are the next ordinals.
+    choices: u32,
+    sends: u32,
+}
+
+impl<P: Protocol> Process<P> {
+    /// Appends the layers of `program`, which is the current or a previous state of this node.
+    fn collect_layers<'a>(
+        &'a self,
+        program: &'a P,
+        (node, is_up): (NodeId, bool),
+        to: &mut Vec<NodeLayer<'a>>,
+    ) {
+        program.visit_layers(&self.disk, &mut |layer| {
+            to.push(NodeLayer { node, is_up, layer });
+        });
+    }
+}
+
+/// Slabs of pending protocol values.
+struct Values<P: Node> {
+    messages: Slab<P::Wire>,
+    timers: Slab<P::Timer>,
+    requests: Slab<Req<P::Offers>>,
+    indications: Slab<Ind<P::Offers>>,
+    writes: Slab<<P::Disk as Disk>::Write>,
+}
+
+/// The first request of a job, and the function that derives its repetitions.
+#[derive(Clone)]
+pub(super) struct JobRequest<R> {
+    pub(super) request: R,
+    pub(super) nth_request: fn(&R, u64) -> R,
+}
+
+impl<'p, P: Node> TypedCluster<'p, P> {
+    /// Builds the nodes. Stops early if their estimated size exceeds `memory` bytes.
+    pub(super) fn new(nodes: u32, build: ProgramFactory<'p, P>, memory: u64) -> Self {
+        let mut cluster = TypedCluster {
+            processes: Vec::new(),
+            build,
+            values: Values::new(),
+            jobs: Vec::new(),
+            checkers: Checkers::new(),
+            previous_state: None,
+        };
+        cluster.build_all(nodes, memory);
+        cluster
+    }
+
+    fn build_all(&mut self, nodes: u32, memory: u64) {
+        self.processes.clear();
+        self.processes.reserve_exact(nodes as usize);
+        let mut sample = SizeEstimator::default();
+        for (index, id) in (0..nodes).enumerate() {
+            self.processes.push(Process {
+                program: (self.build)(NodeId(id)),
+                disk: P::Disk::default(),
+                choices: 0,
+                sends: 0,
+            });
+            let is_sampled = sample.sample(index, || self.state_bytes(NodeId(id)));
+            if is_sampled && sample.estimate(index + 1) > memory {
+                return;
+            }
+        }
+    }
+
+    /// Returns an independent copy of all nodes and checkers.
+    pub(super) fn fork(&self) -> Self {
+        let fork = |process: &Process<P>| Process {
+            program: process.program.clone(),
+            disk: process.disk.clone(),
+            choices: process.choices,
+            sends: process.sends,
+        };
+        TypedCluster {
+            build: Rc::clone(&self.build),
+            processes: self.processes.iter().map(fork).collect(),
+            values: self.values.clone(),
+            jobs: self.jobs.clone(),
+            checkers: self.checkers.fork(),
+            previous_state: None,
+        }
+    }
+
+    /// Runs the handler for a graceful leave.
+    #[cold]
+    fn leave(&mut self, node: NodeId, context: &mut HandlerContext) {
+        let process = &mut self.processes[node.index()];
+        if let ChoiceSource::Keyed { choice_count, .. } = &mut context.env.choices {
+            *choice_count = process.choices;
+        }
+        process.program.leave(&mut EffectBuffer {
+            values: &mut self.values,
+            step: context,
+            sends: &mut process.sends,
+        });
+        if let ChoiceSource::Keyed { choice_count, .. } = context.env.choices {
+            process.choices = choice_count;
+        }
+    }
+
+    pub(super) fn program(&self, node: NodeId) -> &P {
+        &self.processes[node.index()].program
+    }
+
+    pub(super) fn add_job(&mut self, request: JobRequest<Req<P::Offers>>) {
+        self.jobs.push(request);
+    }
+
+    pub(super) fn watch(&mut self, property: Box<dyn Property<P::Offers>>, within: SimDuration) {
+        self.checkers.watch(property, within);
+    }
+
+    /// Marks the most recently added property as a metric collector, which can be read during the run.
+    pub(super) fn mark_as_metric(&mut self) {
+        self.checkers.mark_as_metric();
+    }
+
+    pub(super) fn watch_invariant(&mut self, name: &str) -> bool {
+        let mut all = P::invariants().into_iter();
+        let invariant = all.find(|invariant| invariant.info.name == name);
+        let exists = invariant.is_some();
+        if let Some(invariant) = invariant {
+            self.checkers.watch_invariant(invariant);
+        }
+        exists
+    }
+}
+
+impl<P: Node> Values<P> {
+    const fn new() -> Self {
+        Values {
+            messages: Slab::new(),
+            timers: Slab::new(),
+            requests: Slab::new(),
+            indications: Slab::new(),
+            writes: Slab::new(),
+        }
+    }
+
+    fn clear(&mut self) {
+        self.messages.clear();
+        self.timers.clear();
+        self.requests.clear();
+        self.indications.clear();
+        self.writes.clear();
+    }
+}
+
+impl<P: Node> Clone for Values<P> {
+    fn clone(&self) -> Self {
+        Values {
+            messages: self.messages.clone(),
+            timers: self.timers.clone(),
+            requests: self.requests.clone(),
+            indications: self.indications.clone(),
+            writes: self.writes.clone(),
+        }
+    }
+}
+
+/// The effect sink of a handler. It erases the type of each effect immediately and moves the payload into a slab.
+struct EffectBuffer<'a, P: Node> {
+    values: &'a mut Values<P>,
+    step: &'a mut HandlerContext,
+    sends: &'a mut u32,
+}
+
+impl<P: Node> Emit<P> for EffectBuffer<'_, P> {
+    #[inline]
+    fn emit(&mut self, effect: Effect<P>) {
+        let effect = match effect {
+            Effect::Request(Transmit { to, msg }) => {
+                let digest = digest(&msg);
+                let body = self.values.messages.insert(msg);
+                let ordinal = *self.sends;
+                *self.sends = ordinal.wrapping_add(1);
+                ErasedEffect::Send(Transmission {
+                    to,
+                    body,
+                    ordinal,
+                    digest,
+                })
+            }
+            Effect::Indicate(indication) => {
+                let hash = digest(&indication).hash;
+                let slot = self.values.indications.insert(indication);
+                ErasedEffect::Indicate { slot, hash }
+            }
+            Effect::Arm(tag, duration) => {
+                let hash = digest(&tag).hash;
+                let slot = self.values.timers.insert(tag);
+                ErasedEffect::Arm {
+                    slot,
+                    hash,
+                    duration,
+                }
+            }
+            Effect::Disarm(tag) => {
+                let hash = digest(&tag).hash;
+                let slot = self.values.timers.insert(tag);
+                ErasedEffect::Disarm { slot, hash }
+            }
+            Effect::Persist(write) => {
+                let hash = digest(&write).hash;
+                let slot = self.values.writes.insert(write);
+                ErasedEffect::Persist { slot, hash }
+            }
+            Effect::Mark(name) => ErasedEffect::Mark(name),
+            Effect::Gauge(name, value) => ErasedEffect::Gauge(name, value),
+        };
+        self.step.effects.push(effect);
+    }
+
+    #[inline]
+    fn env(&mut self) -> &mut Env {
+        &mut self.step.env
+    }
+}
+
+impl<P: Node> Cluster for TypedCluster<'_, P> {
+    fn handle(&mut self, node: NodeId, input: ErasedEvent, context: &mut HandlerContext) {
+        let process = &mut self.processes[node.index()];
+        let values = &mut self.values;
+        let event = match input {
+            ErasedEvent::Message { from, slot, last } => {
+                let msg = if last {
+                    values.messages.remove(slot)
+                } else {
+                    values.messages.get(slot).clone()
+                };
+                Event::Indication(Arrival { from, msg })
+            }
+            ErasedEvent::Timer(slot) => Event::Timer(values.timers.remove(slot)),
+            ErasedEvent::Request(slot) => Event::Request(values.requests.remove(slot)),
+            ErasedEvent::Boot { incarnation } => Event::Boot(Boot {
+                disk: process.disk.clone(),
+                incarnation,
+            }),
+            ErasedEvent::Leave => return self.leave(node, context),
+        };
+        if let ChoiceSource::Keyed { choice_count, .. } = &mut context.env.choices {
+            *choice_count = process.choices;
+        }
+        // This is the only call site of the handler, so that it gets inlined.
+        let sends = &mut process.sends;
+        let mut effects = EffectBuffer {
+            values,
+            step: context,
+            sends,
+        };
+        process.program.on(event, &mut effects);
+        if let ChoiceSource::Keyed { choice_count, .. } = context.env.choices {
+            process.choices = choice_count;
+        }
+    }
+
+    fn prefetch(&self, next: &[(NodeId, ScheduledEvent)]) -> u32 {
+        let mut seen = 0;
+        for (_, due) in next {
+            if let ScheduledEvent::Unicast(slot) = due {
+                seen ^= u32::from(self.values.messages.is_occupied(*slot));
+            }
+        }
+        for (node, _) in next {
+            // A node can span two cache lines. Its own counters are in the last line, and those of the previous node
+            // are in the first.
+            let before = node.index().saturating_sub(1);
+            if let Some([before, process]) = self.processes.get(before..before + 2) {
+                seen ^= process.choices ^ before.choices;
+            }
+        }
+        seen
+    }
+
+    fn value(&self, value: ValueRef) -> &dyn ErasedValue {
+        match value {
+            ValueRef::Message(slot) => self.values.messages.get(slot),
+            ValueRef::Timer(slot) => self.values.timers.get(slot),
+            ValueRef::Request(slot) => self.values.requests.get(slot),
+            ValueRef::Indication(slot) => self.values.indications.get(slot),
+            ValueRef::Write(slot) => self.values.writes.get(slot),
+        }
+    }
+
+    fn free(&mut self, value: ValueRef) {
+        match value {
+            ValueRef::Message(slot) => drop(self.values.messages.remove(slot)),
+            ValueRef::Timer(slot) => drop(self.values.timers.remove(slot)),
+            ValueRef::Request(slot) => drop(self.values.requests.remove(slot)),
+            ValueRef::Indication(slot) => drop(self.values.indications.remove(slot)),
+            ValueRef::Write(slot) => drop(self.values.writes.remove(slot)),
+        }
+    }
+
+    fn roll_back_sends(&mut self, node: NodeId, count: u32) {
+        let sends = &mut self.processes[node.index()].sends;
+        *sends = sends.wrapping_sub(count);
+    }
+
+    fn clone_message(&mut self, slot: u32) -> u32 {
+        let copy = self.values.messages.get(slot).clone();
+        self.values.messages.insert(copy)
+    }
+
+    fn decode_message(&mut self, bytes: &[u8]) -> Option<u32> {
+        let message = wire::decode(bytes)?;
+        Some(self.values.messages.insert(message))
+    }
+
+    fn decode_request(&mut self, bytes: &[u8]) -> Option<(u32, u64)> {
+        let request: Req<P::Offers> = wire::decode(bytes)?;
+        let hash = digest(&request).hash;
+        Some((self.values.requests.insert(request), hash))
+    }
+
+    fn create_request(&mut self, job: u32, n: u64) -> (u32, u64) {
+        let JobRequest {
+            request,
+            nth_request,
+        } = &self.jobs[job as usize];
+        let request = match n {
+            0 => request.clone(),
+            n => nth_request(request, n),
+        };
+        let hash = digest(&request).hash;
+        (self.values.requests.insert(request), hash)
+    }
+
+    fn is_same_timer(&self, one: u32, other: u32) -> bool {
+        self.values.timers.get(one) == self.values.timers.get(other)
+    }
+
+    fn rebuild(&mut self, node: NodeId) {
+        self.processes[node.index()].program = (self.build)(node);
+    }
+
+    fn reset(&mut self, nodes: u32, memory: u64) {
+        self.build_all(nodes, memory);
+        self.values.clear();
+        self.checkers.reset();
+    }
+
+    fn built_count(&self) -> usize {
+        self.processes.len()
+    }
+
+    fn state_bytes(&self, node: NodeId) -> u64 {
+        let Process { program, disk, .. } = &self.processes[node.index()];
+        accounted_size(&(program, disk))
+    }
+
+    fn checker_bytes(&self) -> u64 {
+        self.checkers.bytes()
+    }
+
+    fn apply_write(&mut self, node: NodeId, write: u32) {
+        let write = self.values.writes.remove(write);
+        self.processes[node.index()].disk.apply(write);
+    }
+
+    fn wipe_disk(&mut self, node: NodeId) {
+        self.processes[node.index()].disk = P::Disk::default();
+    }
+
+    fn restore(&mut self, boot_state: &BootState) -> bool {
+        let Some(disk) = restore_disk::<P::Disk>(boot_state) else {
+            return false;
+        };
+        let process = &mut self.processes[boot_state.node.index()];
+        process.disk = disk;
+        // Start from new ordinals, so that this incarnation does not repeat the draws of an earlier one.
+        process.sends = boot_state.first_ordinal();
+        true
+    }
+
+    fn disk(&self, node: NodeId) -> Vec<u8> {
+        wire::encode(&self.processes[node.index()].disk)
+    }
+
+    fn observe(&mut self, moment: Moment, seen: ErasedObservation) {
+        if self.checkers.is_empty() {
+            return;
+        }
+        let observation = match seen {
+            ErasedObservation::Requested(node, slot) => {
+                Observation::Requested(node, self.values.requests.get(slot))
+            }
+            ErasedObservation::Indicated(node, slot) => {
+                Observation::Indicated(node, self.values.indications.get(slot))
+            }
+            ErasedObservation::Away(node) => Observation::Away(node),
+            ErasedObservation::Crashed(node) => Observation::Crashed(node),
+            ErasedObservation::Recovered(node) => Observation::Recovered(node),
+            ErasedObservation::Failed(node) => Observation::Byzantine(node),
+            ErasedObservation::Omitted(node) => Observation::Omitted(node),
+            ErasedObservation::Disrupted(until) => Observation::Disrupted(until),
+            ErasedObservation::Healed => Observation::Healed,
+        };
+        self.checkers.observe(moment, &observation);
+    }
+
+    fn save_previous_state(&mut self, node: NodeId) {
+        if self.checkers.has_unviolated(Invariant::is_step) {
+            let program = self.processes[node.index()].program.clone();
+            self.previous_state = Some((node, program));
+        }
+    }
+
+    fn check_invariants(&mut self, moment: Moment, node: NodeId, is_up: &dyn Fn(NodeId) -> bool) {
+        // Transition invariants do not need the states of all nodes.
+        let mut all = Vec::new();
+        if self
+            .checkers
+            .has_unviolated(|invariant| !invariant.is_step())
+        {
+            all.reserve(4 * self.processes.len());
+            for (index, process) in self.processes.iter().enumerate() {
+                let node = node_id(index);
+                process.collect_layers(&process.program, (node, is_up(node)), &mut all);
+            }
+        }
+        // The previous state exists only if the node has just handled an event. Ignore a state that was saved for
+        // another node.
+        let before = self
+            .previous_state
+            .take_if(|(saved_node, _)| *saved_node == node);
+        let process = &self.processes[node.index()];
+        let (mut then, mut now) = (Vec::new(), Vec::new());
+        if let Some((_, before)) = &before {
+            process.collect_layers(before, (node, true), &mut then);
+            process.collect_layers(&process.program, (node, true), &mut now);
+        }
+        self.checkers
+            .check_invariants(moment, node, [all, then, now]);
+    }
+
+    fn finish(&mut self, end: &RunEnd) -> Vec<PropertyVerdict> {
+        self.checkers.finish(end)
+    }
+
+    fn measure(&self, end: &RunEnd) -> Vec<Measurement> {
+        self.checkers.measure(end)
+    }
+
+    fn verdicts(&self, end: &RunEnd) -> Vec<PropertyVerdict> {
+        self.checkers.fork().finish(end)
+    }
+
+    fn format_state(&self, node: NodeId) -> String {
+        let Process { program, disk, .. } = &self.processes[node.index()];
+        if *disk == P::Disk::default() {
+            return format!("{program:#?}");
+        }
+        format!("{program:#?}\ndisk {disk:#?}")
+    }
+
+    fn hash_process(&self, node: NodeId, hash: &mut StableHasher) {
+        let Process { program, disk, .. } = &self.processes[node.index()];
+        let mut hasher = StateHasher(*hash);
+        (program, disk).hash(&mut hasher);
+        *hash = hasher.0;
+    }
+
+    fn occupied_slots(&self) -> usize {
+        let values = &self.values;
+        values.messages.occupied()
+            + values.timers.occupied()
+            + values.requests.occupied()
+            + values.indications.occupied()
+            + values.writes.occupied()
+    }
+}
+
+/// Reconstructs a disk from the snapshot and the writes of earlier incarnations.
+fn restore_disk<D: Disk>(boot_state: &BootState) -> Option<D> {
+    let mut disk: D = match &boot_state.snapshot {
+        Some(bytes) => wire::decode(bytes)?,
+        None => D::default(),
+    };
+    for bytes in &boot_state.writes {
+        disk.apply(wire::decode(bytes)?);
+    }
+    Some(disk)
+}
+
+/// An adapter that feeds the `Hash` implementation of a program into a digest. The result is comparable only within one
+/// OS process, because `std` hashes lengths as `usize`.
+struct StateHasher(StableHasher);
+
+impl Hasher for StateHasher {
+    fn finish(&self) -> u64 {
+        self.0.finish()
+    }
+
+    fn write(&mut self, bytes: &[u8]) {
+        self.0.write_bytes(bytes);
+    }
+
+    fn write_u8(&mut self, n: u8) {
+        self.0.write_word(n.into());
+    }
+
+    fn write_u32(&mut self, n: u32) {
+        self.0.write_word(n.into());
+    }
+
+    fn write_u64(&mut self, n: u64) {
+        self.0.write_word(n);
+    }
+}

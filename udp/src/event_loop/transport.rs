@@ -1,0 +1,189 @@
+//! The transport of an event loop: decodes inbound datagrams into messages and encodes outbound messages into
+//! datagrams.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use sim_core::kernel::id::NodeId;
+use sim_core::kernel::time::SimTime;
+use sim_core::sim::{InputError, Packet};
+
+use super::TransportConfig;
+use crate::counts::{LoopStats, MessageStats, ReceiveOutcome};
+use crate::outbox::Outbox;
+use crate::sockets::{ReceivedDatagram, Sockets};
+use crate::wire::{Cluster, Decoder, Message, Recipients};
+
+/// The sockets of an event loop, with their decoder and send queue.
+pub(super) struct Transport {
+    sockets: Sockets,
+    decoder: Decoder,
+    outbox: Outbox,
+    local_nodes: BTreeSet<NodeId>,
+    messages: MessageStats,
+    /// Buffer for decoded packets. It is empty between calls and is kept only to reuse the allocation.
+    inbound: Vec<Packet>,
+}
+
+impl Transport {
+    pub(super) fn new(site: TransportConfig, sockets: Sockets) -> Transport {
+        let mut cluster = Cluster::new(&site.cluster);
+        if let Some(keys) = site.keys {
+            cluster = cluster.with_keys(keys);
+        }
+        let senders = site.local_nodes.iter().copied().collect();
+        let has_group = site.group.is_some();
+        Transport {
+            sockets,
+            decoder: Decoder::new(&cluster, &site.bounds),
+            outbox: Outbox::new(&cluster, &site.bounds, site.addresses, has_group, senders),
+            local_nodes: site.local_nodes,
+            messages: MessageStats::default(),
+            inbound: Vec::new(),
+        }
+    }
+
+    /// Blocks until a socket is readable, a queued datagram can be sent, or the timeout expires.
+    pub(super) fn wait(&mut self, timeout: Duration) -> io::Result<()> {
+        let has_more = self.outbox.has_backlog();
+        self.sockets.wait(Some(timeout), has_more)
+    }
+
+    /// Reads a bounded batch of datagrams and passes each message to the callback, which returns the message's outcome.
+    /// Returns the number of datagrams read.
+    pub(super) fn receive(
+        &mut self,
+        now: SimTime,
+        mut accept: impl FnMut(Packet) -> io::Result<ReceiveOutcome>,
+    ) -> io::Result<usize> {
+        let Transport {
+            sockets,
+            decoder,
+            local_nodes,
+            messages,
+            inbound,
+            ..
+        } = self;
+        let read = sockets.receive(|received: ReceivedDatagram<'_>| {
+            if !received.truncated {
+                // The decoder counts invalid datagrams itself.
+                let _ = decoder.decode(received.bytes, now, |message| {
+                    if !demultiplex(message, local_nodes, inbound) {
+                        messages.count(ReceiveOutcome::Rejected(InputError::NotHere));
+                    }
+                });
+            }
+        })?;
+        decoder.expire(now);
+        for packet in inbound.drain(..) {
+            messages.count(accept(packet)?);
+        }
+        Ok(read)
+    }
+
+    /// Queues an outbound packet for the next batch.
+    pub(super) fn enqueue(&mut self, packet: Packet) {
+        self.outbox.enqueue(packet, &mut self.messages);
+    }
+
+    /// Sends the queued packets until the send buffers are full.
+    pub(super) fn send(&mut self) -> io::Result<()> {
+        self.outbox.send(&mut self.sockets, &mut self.messages)
+    }
+
+    /// Sets the incarnation number that this node's messages carry from now on.
+    pub(super) fn set_incarnation(&mut self, node: NodeId, incarnation: u32) {
+        self.outbox.set_incarnation(node, incarnation);
+    }
+
+    /// Replaces the address table, which is indexed by node id.
+    pub(super) fn set_addresses(&mut self, addresses: Vec<SocketAddr>) {
+        self.outbox.set_addresses(addresses);
+    }
+
+    /// Returns whether any datagram is waiting for space in a send buffer.
+    pub(super) fn has_backlog(&self) -> bool {
+        self.outbox.has_backlog()
+    }
+
+    /// Returns the number of messages sent and the number received for local nodes.
+    pub(super) const fn sent_and_received(&self) -> (u64, u64) {
+        let messages = &self.messages;
+        // A multicast datagram also loops back to its sender.
+        (messages.sent, messages.came - messages.not_here)
+    }
+
+    /// Copies the transport's counters into `counts`.
+    pub(super) fn fill_stats(&self, counts: &mut LoopStats) {
+        counts.sockets = *self.sockets.counts();
+        counts.datagrams = *self.decoder.counts();
+        counts.messages = self.messages;
+        counts.kernel_drops = self.sockets.kernel_drops();
+        counts.table_bytes = self.decoder.table_bytes();
+    }
+}
+
+/// Expands a message into one packet per local receiver. Returns false for a group message that has no local receiver,
+/// which the caller must still count as received.
+fn demultiplex(
+    message: &Message,
+    local_nodes: &BTreeSet<NodeId>,
+    inbound: &mut Vec<Packet>,
+) -> bool {
+    let packet = |to: NodeId, offset: u64| Packet {
+        from: message.from,
+        to,
+        number: message.number.saturating_add(offset),
+        event: message.event.saturating_add(offset),
+        depth: message.depth,
+        sent: message.sent,
+        delay: message.delay,
+        body: message.body.clone(),
+    };
+    match &message.to {
+        Recipients::One(to) => {
+            inbound.push(packet(*to, 0));
+            true
+        }
+        Recipients::Many(to) => {
+            let before = inbound.len();
+            for (offset, to) in (0..).zip(to) {
+                if local_nodes.contains(to) && *to != message.from {
+                    inbound.push(packet(*to, offset));
+                }
+            }
+            inbound.len() > before
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sim_core::kernel::time::SimDuration;
+
+    use super::*;
+
+    #[test]
+    fn a_group_message_reaches_only_its_local_receivers() {
+        let receivers = |to: &[u32]| {
+            let message = Message {
+                from: NodeId(0),
+                to: Recipients::Many(to.iter().copied().map(NodeId).collect()),
+                incarnation: 0,
+                number: 0,
+                event: 0,
+                depth: 0,
+                sent: SimTime::ZERO,
+                delay: SimDuration::ZERO,
+                body: Vec::new(),
+            };
+            let mut packets = Vec::new();
+            let is_local = demultiplex(&message, &BTreeSet::from([NodeId(2)]), &mut packets);
+            is_local.then(|| packets.iter().map(|it| it.to.0).collect::<Vec<_>>())
+        };
+        assert_eq!(receivers(&[1, 2, 3]), Some(vec![2]));
+        assert_eq!(receivers(&[1, 3]), None);
+    }
+}

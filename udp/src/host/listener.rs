@@ -1,0 +1,84 @@
+//! The node's end of the channels: receives the owner's requests and commands, and sends indications.
+
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, SyncSender, TrySendError};
+
+use sim_core::kernel::id::NodeId;
+use sim_core::kernel::time::SimTime;
+use sim_core::sim::Counters;
+
+use super::REQUESTS_MAX;
+use super::handle::Shared;
+use crate::counts::LoopStats;
+use crate::event_loop::{Listener, LoopCommand, LoopStatus};
+use crate::sockets::Waker;
+
+/// A listener that connects a node's event loop to its owner through channels.
+pub(super) struct ChannelListener {
+    me: NodeId,
+    request_rx: Receiver<Vec<u8>>,
+    indication_tx: SyncSender<Vec<u8>>,
+    waker: Waker,
+    shared: Arc<Shared>,
+    /// Whether an indication was dropped because the queue was full.
+    overflowed: bool,
+}
+
+impl ChannelListener {
+    pub(super) const fn new(
+        me: NodeId,
+        requests: Receiver<Vec<u8>>,
+        indication_tx: SyncSender<Vec<u8>>,
+        waker: Waker,
+        shared: Arc<Shared>,
+    ) -> ChannelListener {
+        ChannelListener {
+            me,
+            request_rx: requests,
+            indication_tx,
+            waker,
+            shared,
+            overflowed: false,
+        }
+    }
+
+    /// Returns whether the indication queue has overflowed.
+    pub(super) const fn has_overflowed(&self) -> bool {
+        self.overflowed
+    }
+}
+
+impl Listener for ChannelListener {
+    fn command(&mut self, _: &LoopStatus) -> LoopCommand {
+        if self.overflowed {
+            LoopCommand::Stop(None)
+        } else {
+            *self.shared.command()
+        }
+    }
+
+    fn requests(&mut self) -> Vec<(NodeId, Vec<u8>)> {
+        let requests = self.request_rx.try_iter().take(REQUESTS_MAX);
+        let requests: Vec<_> = requests.map(|request| (self.me, request)).collect();
+        if requests.len() == REQUESTS_MAX {
+            // More requests may be queued, so the loop must not block.
+            self.waker.wake();
+        }
+        requests
+    }
+
+    fn is_open(&self) -> bool {
+        true
+    }
+
+    fn on_indication(&mut self, _: NodeId, bytes: &[u8]) {
+        self.overflowed |= matches!(
+            self.indication_tx.try_send(bytes.to_vec()),
+            Err(TrySendError::Full(_))
+        );
+    }
+
+    fn on_metrics(&mut self, _: SimTime, counts: &LoopStats, _: &Counters) {
+        *self.shared.counts() = counts.clone();
+    }
+}

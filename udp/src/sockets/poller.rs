@@ -1,0 +1,178 @@
+//! Socket readiness, built on `mio`.
+//!
+//! `mio` is edge-triggered: it reports a socket again only after a read has returned `WouldBlock`.
+//! The poller therefore remembers the readable sockets until they have been drained.
+
+use std::io;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use mio::{Events, Interest, Poll, Token};
+
+use super::Socket;
+use crate::platform;
+
+/// Token of the waker. The token of a socket is its index.
+const WAKER: Token = Token(usize::MAX);
+/// Retry interval after `ENOBUFS`. No event reports that a device queue has room again.
+const DEVICE_RETRY: Duration = Duration::from_millis(1);
+
+/// A handle that wakes the event loop from any thread.
+#[derive(Clone, Debug)]
+pub struct Waker(Arc<mio::Waker>);
+
+impl Waker {
+    /// Ends the current wait, or the next one if the loop is not waiting. Calls may coalesce.
+    pub fn wake(&self) {
+        // The loop also wakes periodically, so a failure only delays it.
+        let _ = self.0.wake();
+    }
+}
+
+/// The readiness state of one event loop's sockets.
+pub(super) struct Poller {
+    poll: Poll,
+    events: Events,
+    waker: Waker,
+    /// Indexes of the sockets that may have unread datagrams, sorted.
+    pub(super) readable: Vec<usize>,
+    /// Whether a wakeup has been polled that has not ended a wait yet.
+    is_woken: bool,
+    blocked: Vec<BlockedSocket>,
+    is_device_full: bool,
+}
+
+/// A socket whose last send returned `WouldBlock`.
+#[derive(Clone, Copy, Debug)]
+struct BlockedSocket {
+    index: usize,
+    /// Whether the socket is registered for write readiness.
+    is_watched: bool,
+}
+
+impl Poller {
+    /// Registers `sockets`. Every later call must pass the same slice.
+    pub(super) fn new(sockets: &mut [Socket]) -> io::Result<Self> {
+        let poll = Poll::new()?;
+        let waker = Waker(Arc::new(mio::Waker::new(poll.registry(), WAKER)?));
+        for (index, socket) in sockets.iter_mut().enumerate() {
+            poll.registry()
+                .register(&mut socket.udp, Token(index), Interest::READABLE)?;
+        }
+        Ok(Poller {
+            poll,
+            // kqueue reports reading and writing as separate events.
+            events: Events::with_capacity(2 * sockets.len() + 1),
+            waker,
+            readable: Vec::new(),
+            is_woken: false,
+            blocked: Vec::new(),
+            is_device_full: false,
+        })
+    }
+
+    pub(super) fn waker(&self) -> Waker {
+        self.waker.clone()
+    }
+
+    /// Records that a socket's send buffer is full.
+    pub(super) fn note_full(&mut self, index: usize) {
+        if self.blocked.iter().all(|blocked| blocked.index != index) {
+            let is_watched = false;
+            self.blocked.push(BlockedSocket { index, is_watched });
+        }
+    }
+
+    /// Records that the network device's queue is full.
+    pub(super) fn note_device_full(&mut self) {
+        self.is_device_full = true;
+    }
+
+    /// Waits for a socket, a signal, the waker or the timeout. See [`Sockets::wait`](super::Sockets::wait).
+    pub(super) fn wait(
+        &mut self,
+        sockets: &mut [Socket],
+        timeout: Option<Duration>,
+        want_write: bool,
+    ) -> io::Result<()> {
+        let can_write = want_write && self.blocked.is_empty() && !self.is_device_full;
+        let timeout = if can_write || self.is_woken || !self.readable.is_empty() {
+            Some(Duration::ZERO)
+        } else if want_write && self.is_device_full {
+            Some(timeout.map_or(DEVICE_RETRY, |timeout| timeout.min(DEVICE_RETRY)))
+        } else {
+            timeout
+        };
+        self.is_device_full = false;
+        for blocked in &mut self.blocked {
+            if blocked.is_watched != want_write {
+                watch(&self.poll, sockets, blocked.index, want_write)?;
+                blocked.is_watched = want_write;
+            }
+        }
+        let coarse = timeout.map(platform::poll_timeout);
+        if !self.poll(sockets, coarse)?
+            && let (Some(Duration::ZERO), Some(timeout)) = (coarse, timeout)
+            && !timeout.is_zero()
+        {
+            self.wait_precisely(sockets, timeout)?;
+        }
+        self.is_woken = false;
+        Ok(())
+    }
+
+    /// Waits for a timeout that is too short for `mio`.
+    fn wait_precisely(&mut self, sockets: &mut [Socket], timeout: Duration) -> io::Result<()> {
+        let start = Instant::now();
+        let mut remaining = timeout;
+        while !remaining.is_zero() {
+            platform::short_wait(&self.poll, remaining)?;
+            if self.poll(sockets, Some(Duration::ZERO))? {
+                break;
+            }
+            remaining = timeout.saturating_sub(start.elapsed());
+        }
+        Ok(())
+    }
+
+    /// Polls once and records the events. Returns whether there were any.
+    pub(super) fn poll(
+        &mut self,
+        sockets: &mut [Socket],
+        timeout: Option<Duration>,
+    ) -> io::Result<bool> {
+        match self.poll.poll(&mut self.events, timeout) {
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => return Ok(false),
+            result => result?,
+        }
+        for event in &self.events {
+            if event.token() == WAKER {
+                self.is_woken = true;
+                continue;
+            }
+            let Token(index) = event.token();
+            if event.is_writable() {
+                self.blocked.retain(|blocked| blocked.index != index);
+                watch(&self.poll, sockets, index, false)?;
+            }
+            // Reading clears a pending socket error.
+            if (event.is_readable() || event.is_error())
+                && let Err(position) = self.readable.binary_search(&index)
+            {
+                self.readable.insert(position, index);
+            }
+        }
+        Ok(!self.events.is_empty())
+    }
+}
+
+/// Adds or removes interest in a socket's write readiness.
+fn watch(poll: &Poll, sockets: &mut [Socket], index: usize, writes: bool) -> io::Result<()> {
+    let interest = if writes {
+        Interest::READABLE | Interest::WRITABLE
+    } else {
+        Interest::READABLE
+    };
+    poll.registry()
+        .reregister(&mut sockets[index].udp, Token(index), interest)
+}

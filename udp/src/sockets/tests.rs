@@ -1,0 +1,436 @@
+//! Socket tests on the loopback interface.
+
+use std::net::UdpSocket;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use super::*;
+
+const A: NodeId = NodeId(0);
+const B: NodeId = NodeId(1);
+const V4: &str = "127.0.0.1:0";
+const V6: &str = "[::1]:0";
+/// A timeout far above any loopback latency. A test that reaches it has failed.
+const LONG: Duration = Duration::from_secs(10);
+
+/// A received datagram: node, source address, payload and truncation flag.
+type Datagram = (Option<NodeId>, SocketAddr, Vec<u8>, bool);
+
+fn at(address: &str) -> SocketAddr {
+    address.parse().unwrap()
+}
+
+fn pair(address: &str) -> Sockets {
+    Sockets::bind(&[(A, at(address)), (B, at(address))], None).unwrap()
+}
+
+/// Polls until the given number of datagrams has arrived or the timeout expires.
+fn receive_datagrams(sockets: &mut Sockets, datagrams: usize) -> Vec<Datagram> {
+    let mut datagrams_received = Vec::new();
+    let start = Instant::now();
+    while datagrams_received.len() < datagrams && start.elapsed() < LONG {
+        sockets
+            .wait(Some(Duration::from_millis(100)), false)
+            .unwrap();
+        sockets
+            .receive(|r| datagrams_received.push((r.node, r.source, r.bytes.to_vec(), r.truncated)))
+            .unwrap();
+    }
+    datagrams_received
+}
+
+/// Checks the receiver, source address and payload of a round trip. Used for both IP versions.
+fn two_processes_exchange_datagrams(address: &str) {
+    let mut sockets = pair(address);
+    let (a, b) = (sockets.address(A).unwrap(), sockets.address(B).unwrap());
+    assert_ne!(a.port(), 0);
+    assert_eq!(sockets.send(A, b, b"there").unwrap(), SendOutcome::Done);
+    assert_eq!(
+        receive_datagrams(&mut sockets, 1),
+        [(Some(B), a, b"there".to_vec(), false)]
+    );
+    assert_eq!(sockets.send(B, a, b"and back").unwrap(), SendOutcome::Done);
+    assert_eq!(
+        receive_datagrams(&mut sockets, 1),
+        [(Some(A), b, b"and back".to_vec(), false)]
+    );
+    let counts = sockets.counts();
+    assert_eq!((counts.sent, counts.bytes_sent), (2, 13));
+    assert_eq!((counts.received, counts.bytes_received), (2, 13));
+    assert!(counts.buffer_granted > 0 && counts.buffer_granted <= u64::from(SOCKET_BUFFER_BYTES));
+    assert_eq!(counts.send_lost.total(), 0);
+    assert_eq!(sockets.kernel_drops(), 0);
+}
+
+#[test]
+fn two_processes_exchange_datagrams_over_ipv4() {
+    two_processes_exchange_datagrams(V4);
+}
+
+#[test]
+fn two_processes_exchange_datagrams_over_ipv6() {
+    if UdpSocket::bind(V6).is_ok() {
+        two_processes_exchange_datagrams(V6);
+    }
+}
+
+/// RELIABILITY allows empty datagrams, so a zero-length read must not be treated as an empty socket.
+#[test]
+fn a_datagram_may_be_empty() {
+    let mut sockets = pair(V4);
+    let (a, b) = (sockets.address(A).unwrap(), sockets.address(B).unwrap());
+    sockets.send(A, b, b"").unwrap();
+    sockets.send(A, b, b"after").unwrap();
+    let datagrams_received = receive_datagrams(&mut sockets, 2);
+    assert_eq!(datagrams_received[0], (Some(B), a, Vec::new(), false));
+    assert_eq!(
+        datagrams_received[1],
+        (Some(B), a, b"after".to_vec(), false)
+    );
+}
+
+/// The caller treats a truncated datagram as hostile, so one of the maximum valid length must not be flagged.
+#[test]
+fn flags_truncated_datagrams() {
+    let mut sockets = pair(V4);
+    let (a, b) = (sockets.address(A).unwrap(), sockets.address(B).unwrap());
+    sockets.send(A, b, &[7; MAX_RECEIVE_BYTES]).unwrap();
+    sockets.send(A, b, &[8; MAX_RECEIVE_BYTES + 1]).unwrap();
+    sockets.send(A, b, &[9; 9_000]).unwrap();
+    let datagrams_received = receive_datagrams(&mut sockets, 3);
+    assert_eq!(
+        datagrams_received[0],
+        (Some(B), a, vec![7; MAX_RECEIVE_BYTES], false)
+    );
+    assert_eq!(
+        datagrams_received[1],
+        (Some(B), a, vec![8; MAX_RECEIVE_BYTES], true)
+    );
+    assert_eq!(
+        datagrams_received[2],
+        (Some(B), a, vec![9; MAX_RECEIVE_BYTES], true)
+    );
+    assert_eq!(sockets.counts().truncated, 2);
+}
+
+/// Protocol timers can be shorter than a millisecond. An early return is a bug, but a late one can be caused by machine
+/// load, so the upper bound applies to the median.
+#[test]
+fn sub_millisecond_wait_never_returns_early() {
+    let mut sockets = pair(V4);
+    let timeout = Duration::from_micros(300);
+    let mut took: Vec<_> = (0..20)
+        .map(|_| {
+            let start = Instant::now();
+            sockets.wait(Some(timeout), false).unwrap();
+            start.elapsed()
+        })
+        .collect();
+    took.sort();
+    assert!(took[0] >= timeout, "{took:?}");
+    // macOS coalesces timers, and Windows rounds them up to its tick.
+    if cfg!(target_os = "linux") {
+        assert!(took[10] < Duration::from_millis(2), "{took:?}");
+    }
+}
+
+/// Signals arrive on another thread, and the loop must see the wakeup whether or not it is already waiting.
+#[test]
+fn the_waker_ends_a_wait_once() {
+    let mut sockets = pair(V4);
+    let waker = sockets.waker();
+    let start = Instant::now();
+    let thread = thread::spawn(move || {
+        waker.wake();
+        waker.wake();
+    });
+    sockets.wait(Some(LONG), false).unwrap();
+    thread.join().unwrap();
+    assert!(start.elapsed() < LONG);
+
+    // Consume the second wakeup, which may have arrived after the first wait returned.
+    sockets.wait(Some(Duration::ZERO), false).unwrap();
+    let start = Instant::now();
+    sockets.wait(Some(Duration::from_millis(5)), false).unwrap();
+    assert!(start.elapsed() >= Duration::from_millis(5));
+
+    // A receive between the wakeup and the wait does not consume the wakeup.
+    sockets.waker().wake();
+    assert_eq!(sockets.receive(|_| {}).unwrap(), 0);
+    let start = Instant::now();
+    sockets.wait(Some(LONG), false).unwrap();
+    assert!(start.elapsed() < LONG);
+}
+
+/// The most common startup error is that the node is already running.
+#[test]
+fn bind_error_names_address() {
+    let taken = UdpSocket::bind(V4).unwrap();
+    let address = taken.local_addr().unwrap();
+    let error = Sockets::bind(&[(A, address)], None).unwrap_err();
+    assert_eq!(error.kind(), io::ErrorKind::AddrInUse);
+    assert_eq!(
+        error.to_string(),
+        format!("n0 at {address}: the address is in use")
+    );
+    // TEST-NET-1 (RFC 5737) is not assigned to any host.
+    let error = Sockets::bind(&[(A, at("192.0.2.200:0"))], None).unwrap_err();
+    assert_eq!(
+        error.to_string(),
+        "n0 at 192.0.2.200:0: this host has no such address"
+    );
+}
+
+/// Configurations that would otherwise fail silently are rejected at bind time.
+#[test]
+fn rejects_invalid_configuration() {
+    let refused = |local: &[(NodeId, SocketAddr)], group: Option<&str>| {
+        let error = Sockets::bind(local, group.map(at)).unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::InvalidInput);
+        error.to_string()
+    };
+    let (v4, v6) = ((A, at(V4)), (B, at(V6)));
+    assert_eq!(refused(&[v4, v4], None), "n0 has two addresses");
+    assert_eq!(
+        refused(&[v4], Some("10.0.0.1:5")),
+        "group 10.0.0.1:5: not a multicast address with a port"
+    );
+    assert_eq!(
+        refused(&[v4, v6], Some("239.1.1.1:5")),
+        "group 239.1.1.1:5: n1 at [::1]:0 uses a different IP version"
+    );
+    assert_eq!(
+        refused(&[], Some("239.1.1.1:5")),
+        "group 239.1.1.1:5: there are no local nodes"
+    );
+    let mut sockets = Sockets::bind(&[v4], None).unwrap();
+    assert!(sockets.send(B, at("127.0.0.1:9"), b"").is_err());
+    assert!(sockets.send_group(A, b"").is_err());
+}
+
+/// A network error must not stop a node. It is counted as a loss, and the next datagram is sent.
+#[test]
+fn send_errors_are_counted_as_losses() {
+    let mut sockets = pair(V4);
+    let b = sockets.address(B).unwrap();
+    assert_eq!(sockets.send(A, b, &[0; 70_000]).unwrap(), SendOutcome::Lost);
+    assert_eq!(
+        sockets.send(A, at("[::1]:9"), b"no IPv6").unwrap(),
+        SendOutcome::Lost
+    );
+    assert_eq!(
+        sockets.send(A, at("127.0.0.1:0"), b"port 0").unwrap(),
+        SendOutcome::Lost
+    );
+    // Without SO_BROADCAST the kernel returns EACCES, as it does for a prohibit route.
+    let broadcast = at("255.255.255.255:9");
+    assert_eq!(
+        sockets.send(A, broadcast, b"to all").unwrap(),
+        SendOutcome::Lost
+    );
+    let lost = sockets.counts().send_lost;
+    assert_eq!((lost.too_long, lost.total()), (1, 4));
+    assert_eq!(
+        sockets.send(A, b, b"still here").unwrap(),
+        SendOutcome::Done
+    );
+    assert_eq!(receive_datagrams(&mut sockets, 1).len(), 1);
+    assert_eq!(sockets.counts().sent, 1);
+}
+
+/// A connected socket would return ECONNREFUSED on the next read, so a restarting peer would cause errors.
+#[test]
+fn a_closed_port_is_silent() {
+    for address in [V4, V6] {
+        let Ok(gone) = UdpSocket::bind(address) else {
+            continue;
+        };
+        let closed = gone.local_addr().unwrap();
+        drop(gone);
+        let mut sockets = pair(address);
+        for _ in 0..10 {
+            assert_eq!(
+                sockets.send(A, closed, b"anybody?").unwrap(),
+                SendOutcome::Done
+            );
+            sockets.wait(Some(Duration::from_millis(1)), false).unwrap();
+            assert_eq!(sockets.receive(|_| {}).unwrap(), 0);
+        }
+        assert_eq!(sockets.counts().receive_errors, 0);
+    }
+}
+
+/// Windows fails the next read after an ICMP "port unreachable". Other systems do that only for
+/// connected sockets, so this test connects one.
+#[test]
+fn an_icmp_error_does_not_hide_the_next_datagram() {
+    let mut sockets = pair(V4);
+    let (a, b) = (sockets.address(A).unwrap(), sockets.address(B).unwrap());
+    // B rejects datagrams from A while it is connected elsewhere.
+    sockets.sockets[1].udp.connect(at("127.0.0.1:9")).unwrap();
+    sockets.sockets[0].udp.connect(b).unwrap();
+    sockets.sockets[0].udp.send(b"rejected").unwrap();
+    sockets
+        .wait(Some(Duration::from_millis(100)), false)
+        .unwrap();
+    sockets.sockets[1].udp.connect(a).unwrap();
+    sockets.sockets[1].udp.send(b"next").unwrap();
+    assert_eq!(
+        receive_datagrams(&mut sockets, 1),
+        [(Some(A), b, b"next".to_vec(), false)]
+    );
+    assert_eq!(sockets.counts().receive_errors, 0);
+}
+
+/// Runs the socket, event loop and host tests again with the fallbacks for macOS and Windows.
+#[test]
+#[cfg(target_os = "linux")]
+fn the_portable_fallbacks_pass_the_same_tests() {
+    let output = std::process::Command::new(std::env::current_exe().unwrap())
+        .args(["sockets::", "event_loop::", "host::"])
+        .args([
+            "--skip",
+            "the_portable_fallbacks",
+            "--skip",
+            "reports_kernel_drops",
+        ])
+        .env("STORMGLASS_PORTABLE", "1")
+        .output()
+        .unwrap();
+    let report = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{report}");
+    assert!(
+        report.contains("a_closed_port_is_silent ... ok"),
+        "{report}"
+    );
+}
+
+/// A flood on one node's socket must not starve other sockets or timers.
+#[test]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the test waits for the kernel to deliver the datagrams"
+)]
+fn flooded_socket_does_not_starve_others() {
+    let mut sockets = pair(V4);
+    let (a, b) = (sockets.address(A).unwrap(), sockets.address(B).unwrap());
+    for _ in 0..5 * MAX_READS_PER_SOCKET {
+        assert_eq!(sockets.send(B, a, b"flood").unwrap(), SendOutcome::Done);
+    }
+    assert_eq!(sockets.send(A, b, b"one").unwrap(), SendOutcome::Done);
+    // Only Linux delivers loopback datagrams before `send` returns.
+    if !cfg!(target_os = "linux") {
+        std::thread::sleep(Duration::from_millis(200));
+    }
+    let (mut flood, mut one) = (0, 0);
+    sockets.wait(Some(LONG), false).unwrap();
+    let read = sockets
+        .receive(|received| match received.node {
+            Some(A) => flood += 1,
+            _ => one += 1,
+        })
+        .unwrap();
+    assert_eq!(
+        (read, flood, one),
+        (MAX_READS_PER_SOCKET + 1, MAX_READS_PER_SOCKET, 1)
+    );
+    // Unread datagrams make the next wait return immediately.
+    let start = Instant::now();
+    assert_eq!(
+        receive_datagrams(&mut sockets, 4 * MAX_READS_PER_SOCKET).len(),
+        4 * MAX_READS_PER_SOCKET
+    );
+    assert!(start.elapsed() < LONG);
+}
+
+/// A wait for writability must return if a socket is already writable.
+#[test]
+fn write_wait_returns_when_writable() {
+    let mut sockets = pair(V4);
+    let start = Instant::now();
+    sockets.wait(Some(LONG), true).unwrap();
+    // Simulate a full send buffer that has since drained. The kernel reports writability once.
+    sockets.poller.note_full(0);
+    sockets.wait(Some(LONG), true).unwrap();
+    // Simulate a full device queue, for which the kernel reports no event.
+    sockets.poller.note_device_full();
+    sockets.wait(Some(LONG), true).unwrap();
+    assert!(start.elapsed() < LONG);
+    // Writability does not end a wait without `want_write`.
+    sockets.poller.note_full(1);
+    let start = Instant::now();
+    sockets.wait(Some(Duration::from_millis(5)), false).unwrap();
+    assert!(start.elapsed() >= Duration::from_millis(5));
+}
+
+/// Checks that a multicast reaches two loops, including the sender's. The loops stand in for two processes on one host.
+fn a_group_send_reaches_all_loops(local: &str, group: &str) -> io::Result<()> {
+    let group = {
+        // Use a free port so that tests can run in parallel.
+        let free = UdpSocket::bind(local)?.local_addr()?.port();
+        SocketAddr::new(at(group).ip(), free)
+    };
+    let mut first = Sockets::bind(&[(A, at(local))], Some(group))?;
+    let mut second = Sockets::bind(&[(B, at(local))], Some(group))?;
+    let source = first.address(A).unwrap();
+    assert_eq!(first.send_group(A, b"all")?, SendOutcome::Done);
+    let expected = [(None, source, b"all".to_vec(), false)];
+    assert_eq!(receive_datagrams(&mut first, 1), expected);
+    assert_eq!(receive_datagrams(&mut second, 1), expected);
+    assert_eq!((first.counts().sent, second.counts().sent), (1, 0));
+    Ok(())
+}
+
+#[test]
+fn a_group_send_reaches_all_loops_over_ipv4() {
+    a_group_send_reaches_all_loops(V4, "239.255.42.1:0").unwrap();
+}
+
+/// IPv6 loopback carries no multicast unless a local route is added, and some hosts have no IPv6. Multicast must work
+/// on every local address for which binding succeeds.
+#[test]
+fn a_group_send_reaches_all_loops_over_ipv6() {
+    for interface in if_addrs::get_if_addrs().unwrap() {
+        let address = interface.ip();
+        if address.is_ipv4() || interface.is_link_local() {
+            continue;
+        }
+        for group in ["[ff02::5747:1]:0", "[ff05::5747:1]:0"] {
+            let local = SocketAddr::new(address, 0).to_string();
+            let _refused_here = a_group_send_reaches_all_loops(&local, group);
+        }
+    }
+}
+
+/// A link-local group exists on every link, so it is ambiguous with a wildcard address.
+#[test]
+fn link_local_group_requires_interface() {
+    let error = Sockets::bind(&[(A, at("[::]:0"))], Some(at("[ff02::5747:1]:4000"))).unwrap_err();
+    assert_eq!(
+        error.to_string(),
+        "group [ff02::5747:1]:4000: a link-local multicast group needs an interface index, for example [ff02::1%2]:4000"
+    );
+}
+
+/// Only the kernel can distinguish a receive buffer overrun from network loss.
+#[test]
+#[cfg(target_os = "linux")]
+fn reports_kernel_drops() {
+    let mut sockets = pair(V4);
+    if std::fs::read_to_string("/proc/thread-self/net/udp").is_err() {
+        return;
+    }
+    rustix::net::sockopt::set_socket_recv_buffer_size(&sockets.sockets[1].udp, 4_096).unwrap();
+    let b = sockets.address(B).unwrap();
+    for _ in 0..100 {
+        assert_eq!(sockets.send(A, b, &[0; 1_000]).unwrap(), SendOutcome::Done);
+    }
+    let drops = sockets.kernel_drops();
+    assert!(drops > 0);
+    let dropped = usize::try_from(drops).unwrap();
+    assert_eq!(
+        receive_datagrams(&mut sockets, 100 - dropped).len(),
+        100 - dropped
+    );
+    assert_eq!(sockets.receive(|_| {}).unwrap(), 0);
+}

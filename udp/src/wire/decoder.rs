@@ -1,0 +1,216 @@
+//! Decoding of datagrams into messages.
+
+use core::fmt;
+
+use sim_core::kernel::time::SimTime;
+
+use super::frame::Frame;
+use super::reassembly::{Part, ReassemblyTable};
+use super::{
+    Bounds, Cluster, Counts, DATAGRAM_MAX, DATAGRAM_MIN, FRAMES_MAX, HEADER, Message, TAG_LEN,
+};
+
+/// Typical size in bytes of a frame with a short message. Used to estimate the number of frames in a datagram.
+const TYPICAL_FRAME_LEN: usize = 80;
+
+/// A datagram decoder for one socket. It validates datagrams, reassembles fragments and delivers complete messages.
+#[derive(Debug)]
+pub struct Decoder {
+    cluster: Cluster,
+    counts: Counts,
+    fragments: ReassemblyTable,
+    /// Reusable buffer for message bodies.
+    body: Vec<u8>,
+}
+
+/// The reason why a datagram was rejected. The checks run in the order of the variants.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RejectReason {
+    /// Shorter than the minimum datagram size.
+    TooShort,
+    /// Longer than [`DATAGRAM_MAX`].
+    TooLong,
+    /// The first byte is not the magic byte.
+    Magic,
+    /// Unsupported format version.
+    Version,
+    /// The header names a signer, but this node has no keys.
+    Flags,
+    /// Corrupted, forged, or from another cluster.
+    Tag,
+    /// The tag is valid, but the frames cannot be decoded.
+    Malformed,
+    /// The tag is valid, but there are more than [`FRAMES_MAX`] frames.
+    TooManyFrames,
+}
+
+/// A decoded frame: the message metadata, and either the whole body or one fragment.
+struct DecodedFrame<'a> {
+    message: Message,
+    content: Content<'a>,
+}
+
+enum Content<'a> {
+    Whole(&'a [u8]),
+    Part(Part<'a>),
+}
+
+impl Decoder {
+    /// Creates a decoder for the datagrams of `cluster`.
+    ///
+    /// # Panics
+    /// Panics if [`Bounds::validation_error`] reports an error.
+    #[must_use]
+    pub fn new(cluster: &Cluster, bounds: &Bounds) -> Decoder {
+        bounds.assert_valid();
+        Decoder {
+            cluster: cluster.clone(),
+            counts: Counts::default(),
+            fragments: ReassemblyTable::new(*bounds),
+            body: Vec::new(),
+        }
+    }
+
+    /// Decodes a datagram received at `now` and passes its messages to `deliver` in order. A rejected datagram delivers
+    /// nothing and only updates the counters.
+    ///
+    /// # Errors
+    /// Returns the reason if the datagram is rejected.
+    pub fn decode(
+        &mut self,
+        datagram: &[u8],
+        now: SimTime,
+        mut deliver: impl FnMut(&Message),
+    ) -> Result<(), RejectReason> {
+        self.counts.datagrams += 1;
+        let frames = match self.check(datagram).and_then(decode_frames) {
+            Ok(frames) => frames,
+            Err(reason) => {
+                self.counts.record_rejection(reason);
+                return Err(reason);
+            }
+        };
+        self.counts.opened += 1;
+        self.expire(now);
+        for DecodedFrame {
+            mut message,
+            content,
+        } in frames
+        {
+            self.counts.frames += 1;
+            message.body = core::mem::take(&mut self.body);
+            message.body.clear();
+            let complete = match content {
+                Content::Whole(body) => {
+                    self.counts.whole += 1;
+                    message.body.extend_from_slice(body);
+                    true
+                }
+                Content::Part(part) => {
+                    self.counts.parts += 1;
+                    self.fragments
+                        .add(&mut message, part, now, &mut self.counts)
+                }
+            };
+            if complete {
+                deliver(&message);
+            }
+            self.body = message.body;
+        }
+        Ok(())
+    }
+
+    /// Discards incomplete messages whose reassembly has timed out. Decoding also does this, so call it only while the
+    /// socket is idle.
+    pub fn expire(&mut self, now: SimTime) {
+        self.fragments.expire(now, &mut self.counts);
+    }
+
+    /// Returns the decoder's counters.
+    #[must_use]
+    pub fn counts(&self) -> &Counts {
+        &self.counts
+    }
+
+    /// Returns the memory usage of the reassembly table in bytes, including overhead. It never exceeds
+    /// [`Bounds::table_bytes_max`].
+    #[must_use]
+    pub fn table_bytes(&self) -> u64 {
+        self.fragments.bytes()
+    }
+
+    /// Validates the length, header and tag, and returns the encoded frames.
+    fn check<'a>(&self, datagram: &'a [u8]) -> Result<&'a [u8], RejectReason> {
+        if datagram.len() < DATAGRAM_MIN {
+            return Err(RejectReason::TooShort);
+        }
+        if datagram.len() > DATAGRAM_MAX {
+            return Err(RejectReason::TooLong);
+        }
+        if datagram[0] != HEADER[0] {
+            return Err(RejectReason::Magic);
+        }
+        if datagram[1] != HEADER[1] {
+            return Err(RejectReason::Version);
+        }
+        let signer = [datagram[2], datagram[3]];
+        if signer != HEADER[2..] && !self.cluster.is_authenticated() {
+            return Err(RejectReason::Flags);
+        }
+        match datagram.split_last_chunk::<TAG_LEN>() {
+            Some((bytes, tag)) if self.cluster.verify(bytes, signer, tag) => {
+                Ok(&bytes[HEADER.len()..])
+            }
+            _ => Err(RejectReason::Tag),
+        }
+    }
+}
+
+/// Decodes all frames up front, so that one malformed frame rejects the whole datagram.
+fn decode_frames(mut bytes: &[u8]) -> Result<Vec<DecodedFrame<'_>>, RejectReason> {
+    // A datagram usually holds either one frame or many short ones.
+    let mut frames = Vec::with_capacity(FRAMES_MAX.min(bytes.len() / TYPICAL_FRAME_LEN + 1));
+    while !bytes.is_empty() {
+        if frames.len() == FRAMES_MAX {
+            return Err(RejectReason::TooManyFrames);
+        }
+        let (frame, rest) = Frame::decode(bytes).ok_or(RejectReason::Malformed)?;
+        let (head, content) = match frame {
+            Frame::Whole { head, body } => (head, Content::Whole(body)),
+            Frame::Part {
+                head,
+                total,
+                offset,
+                bytes,
+            } => {
+                let part = Part {
+                    total,
+                    offset,
+                    bytes,
+                };
+                (head, Content::Part(part))
+            }
+        };
+        let message = head.message().ok_or(RejectReason::Malformed)?;
+        frames.push(DecodedFrame { message, content });
+        bytes = rest;
+    }
+    Ok(frames)
+}
+
+impl fmt::Display for RejectReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            RejectReason::TooShort => "datagram too short",
+            RejectReason::TooLong => "datagram too long",
+            RejectReason::Magic => "not a Stormglass datagram",
+            RejectReason::Version => "unsupported wire format version",
+            RejectReason::Flags => "authenticated, but this node has no keys",
+            RejectReason::Tag => "corrupted, forged, or from another cluster",
+            RejectReason::Malformed => "malformed frames",
+            RejectReason::TooManyFrames => "too many frames",
+        })
+    }
+}
+
+impl core::error::Error for RejectReason {}

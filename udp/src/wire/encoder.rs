@@ -1,0 +1,165 @@
+//! Encoding of messages into datagrams.
+
+use core::fmt;
+
+use sim_core::kernel::id::NodeId;
+
+use super::frame::{Frame, FrameHeader};
+use super::{
+    Bounds, Cluster, DATAGRAM_MAX, FRAGMENT_MIN, FRAMES_MAX, HEADER, Message, Recipients, TAG_LEN,
+};
+
+/// Offset of the tag in a datagram of maximum size.
+const FRAMES_END: usize = DATAGRAM_MAX - TAG_LEN;
+
+/// A datagram encoder for one destination. It batches small messages into one datagram and fragments large ones.
+///
+/// Call [`Encoder::flush`] before switching to another destination. The only allocation is the receiver list, which
+/// grows to fit the largest group.
+#[derive(Clone, Debug)]
+pub struct Encoder {
+    cluster: Cluster,
+    message_bytes_max: usize,
+    buffer: [u8; DATAGRAM_MAX],
+    /// Number of bytes used in the buffer, including the header.
+    end: usize,
+    frames: usize,
+    receivers: Vec<u8>,
+    /// The node whose key tags the current datagram, if datagrams are authenticated.
+    destination: NodeId,
+}
+
+/// The reason why a message is too large to send.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TooLarge {
+    /// The body exceeds the configured limit.
+    Body,
+    /// The encoded receiver list is too long. The limit is about 500 receivers, or 4,096 if their ids are dense. An
+    /// authenticated datagram allows only one receiver.
+    Receivers,
+}
+
+impl Encoder {
+    /// Creates an encoder for the datagrams of `cluster`.
+    ///
+    /// # Panics
+    /// Panics if [`Bounds::validation_error`] reports an error.
+    #[must_use]
+    pub fn new(cluster: &Cluster, bounds: &Bounds) -> Encoder {
+        bounds.assert_valid();
+        let mut buffer = [0; DATAGRAM_MAX];
+        buffer[..HEADER.len()].copy_from_slice(&HEADER);
+        buffer[2..HEADER.len()].copy_from_slice(&cluster.signer());
+        Encoder {
+            cluster: cluster.clone(),
+            message_bytes_max: bounds.message_bytes_max as usize,
+            buffer,
+            end: HEADER.len(),
+            frames: 0,
+            receivers: Vec::new(),
+            destination: NodeId::ALL,
+        }
+    }
+
+    /// Adds a message and passes any full datagrams to `sink`. The last datagram stays buffered until it fills up or
+    /// [`Encoder::flush`] is called. A rejected message leaves the encoder unchanged.
+    ///
+    /// # Errors
+    /// Returns [`TooLarge`] if the body or the receiver list exceeds its limit.
+    ///
+    /// # Panics
+    /// Panics if the receiver list is empty or not in ascending order.
+    pub fn push(&mut self, message: &Message, mut sink: impl FnMut(&[u8])) -> Result<(), TooLarge> {
+        if message.body.len() > self.message_bytes_max {
+            return Err(TooLarge::Body);
+        }
+        if self.cluster.is_authenticated() {
+            let Recipients::One(to) = message.to else {
+                return Err(TooLarge::Receivers);
+            };
+            if to != self.destination {
+                self.flush(&mut sink);
+                self.destination = to;
+            }
+        }
+        // Move the list out of `self` while the frame header borrows it.
+        let mut receivers = core::mem::take(&mut self.receivers);
+        let result = match FrameHeader::of(message, &mut receivers) {
+            Some(head) => {
+                self.write_frames(head, &message.body, &mut sink);
+                Ok(())
+            }
+            None => Err(TooLarge::Receivers),
+        };
+        self.receivers = receivers;
+        result
+    }
+
+    /// Passes the partially filled datagram, if any, to `sink`.
+    pub fn flush(&mut self, mut sink: impl FnMut(&[u8])) {
+        if self.frames == 0 {
+            return;
+        }
+        if let Some(tag) = self.cluster.tag(&self.buffer[..self.end], self.destination) {
+            let end = self.end + TAG_LEN;
+            self.buffer[self.end..end].copy_from_slice(&tag);
+            sink(&self.buffer[..end]);
+        }
+        self.end = HEADER.len();
+        self.frames = 0;
+    }
+
+    fn write_frames(&mut self, head: FrameHeader<'_>, body: &[u8], sink: &mut impl FnMut(&[u8])) {
+        let whole = Frame::Whole { head, body };
+        if self.try_add_frame(&whole) {
+            return;
+        }
+        self.flush(&mut *sink);
+        if self.try_add_frame(&whole) {
+            return;
+        }
+        let size = |length: usize| u32::try_from(length).expect("bodies are below 1 MiB");
+        let total = size(body.len());
+        let mut offset = 0;
+        while offset < body.len() {
+            self.flush(&mut *sink);
+            let part = |bytes| Frame::Part {
+                head,
+                total,
+                offset: size(offset),
+                bytes,
+            };
+            // Reserve a second byte for the fragment's varint length prefix.
+            let available = FRAMES_END - self.end - part(&[]).size() - 1;
+            assert!(available >= FRAGMENT_MIN, "a head is short");
+            let end = body.len().min(offset + available);
+            let added = self.try_add_frame(&part(&body[offset..end]));
+            assert!(added, "a part was cut to fit");
+            offset = end;
+        }
+    }
+
+    /// Adds a frame to the datagram if it fits.
+    fn try_add_frame(&mut self, frame: &Frame<'_>) -> bool {
+        if self.frames == FRAMES_MAX {
+            return false;
+        }
+        let Some(length) = frame.write(&mut self.buffer[self.end..FRAMES_END]) else {
+            return false;
+        };
+        self.end += length;
+        self.frames += 1;
+        true
+    }
+}
+
+impl fmt::Display for TooLarge {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            TooLarge::Body => "the message is too long to be sent",
+            TooLarge::Receivers => "the list of receivers is too long for a datagram",
+        })
+    }
+}
+
+impl core::error::Error for TooLarge {}

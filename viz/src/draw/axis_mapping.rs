@@ -1,0 +1,496 @@
+//! Maps values to axis positions. Wraps the linear and logarithmic axes of plotters with custom tick placement.
+
+use std::ops::Range;
+
+use plotters::coord::ranged1d::{KeyPointHint, NoDefaultFormatting, Ranged, ValueFormatter};
+use plotters::coord::types::RangedCoordf64;
+use plotters::prelude::{IntoLogRange, LogCoord};
+use sim_core::kernel::random::detmath::{exp, ln};
+
+use crate::chart::{Axis, Scale, to_f64};
+use crate::math::{decade, pow10};
+use crate::number::{NumberFormat, power};
+
+/// An axis with resolved limits and ticks.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct AxisMapping {
+    scale: Scale,
+    low: f64,
+    high: f64,
+    /// The tick spacing of a linear axis.
+    step: f64,
+    style: NumberFormat,
+    pub(crate) title: String,
+    pub(crate) ticks: Vec<Tick>,
+}
+
+/// A tick mark. Minor ticks have an empty label.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Tick {
+    pub(crate) value: f64,
+    pub(crate) label: String,
+}
+
+/// The rule for choosing axis limits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum AxisLimits {
+    /// Round outward to a tick, so that the largest value is easy to read.
+    AtTicks,
+    /// Add a small margin around the data.
+    Padded,
+    /// Use the exact range of the data.
+    Exact,
+}
+
+impl AxisMapping {
+    /// Creates a mapping that covers `values`, ignoring those that the scale cannot represent.
+    pub(crate) fn new(
+        axis: &Axis,
+        values: impl Iterator<Item = f64>,
+        ends: AxisLimits,
+    ) -> AxisMapping {
+        let (mut low, mut high) = (f64::INFINITY, f64::NEG_INFINITY);
+        for value in values.filter(|value| is_plottable(axis.scale, *value)) {
+            (low, high) = (low.min(value), high.max(value));
+        }
+        let given = axis.range.filter(|(from, to)| {
+            from != to && is_plottable(axis.scale, from.min(*to)) && to.is_finite()
+        });
+        let ends = if given.is_some() {
+            AxisLimits::Exact
+        } else {
+            ends
+        };
+        if let Some((from, to)) = given {
+            (low, high) = (from.min(to), from.max(to));
+        }
+        let mut mapping = AxisMapping {
+            scale: axis.scale,
+            low,
+            high,
+            step: 1.0,
+            style: NumberFormat::of(&axis.unit, high),
+            title: String::new(),
+            ticks: Vec::new(),
+        };
+        match axis.scale {
+            Scale::Linear => mapping.divide_linear(ends),
+            Scale::Log => mapping.divide_log(ends),
+        }
+        mapping.use_samples(axis);
+        mapping.title = mapping.style.title(&axis.label);
+        mapping
+    }
+
+    /// Creates a categorical axis. Categories are centered at 0.5, 1.5 and so on.
+    pub(crate) fn categorical(names: &[String], axis: &Axis) -> AxisMapping {
+        let style = NumberFormat::of(&axis.unit, 0.0);
+        let tick = |(index, name): (usize, &String)| Tick {
+            value: to_f64(index) + 0.5,
+            label: name.clone(),
+        };
+        AxisMapping {
+            scale: Scale::Linear,
+            low: 0.0,
+            high: to_f64(names.len().max(1)),
+            step: 1.0,
+            title: style.title(&axis.label),
+            style,
+            ticks: names.iter().enumerate().map(tick).collect(),
+        }
+    }
+
+    /// Returns whether a value is within the limits, allowing for rounding error.
+    pub(crate) fn contains(&self, value: f64) -> bool {
+        let around = match self.scale {
+            Scale::Linear => (self.high - self.low) * 1e-9,
+            Scale::Log => value.abs() * 1e-9,
+        };
+        is_plottable(self.scale, value) && (self.low - around..=self.high + around).contains(&value)
+    }
+
+    /// Clamps a value to the axis limits.
+    pub(crate) fn clamp_to_range(&self, value: f64) -> f64 {
+        value.clamp(self.low, self.high)
+    }
+
+    /// Returns a value's relative position from 0 to 1, or `None` if it is out of range.
+    pub(crate) fn fraction(&self, value: f64) -> Option<f64> {
+        const LENGTH: i32 = 1 << 20;
+        let position = self.map(&self.clamp_to_range(value), (0, LENGTH));
+        self.contains(value)
+            .then_some(f64::from(position) / f64::from(LENGTH))
+    }
+
+    /// Shifts a value up by a fraction of the axis length.
+    pub(crate) fn shifted(&self, value: f64, share: f64) -> f64 {
+        match self.scale {
+            Scale::Linear => value + share * (self.high - self.low),
+            Scale::Log => exp(ln(value) + share * (ln(self.high) - ln(self.low))),
+        }
+    }
+
+    /// Removes overlapping labels, given the axis length and each label's extent along it. If labels are evenly spaced,
+    /// every nth one is kept.
+    pub(crate) fn remove_overlapping_labels(
+        &mut self,
+        length: f64,
+        extent: impl Fn(&str) -> f64,
+        gap: f64,
+    ) {
+        let labelled = self.ticks.iter().filter(|tick| !tick.label.is_empty());
+        let positions: Vec<(f64, f64)> = labelled
+            .map(|tick| {
+                let share = self.fraction(tick.value).unwrap_or(0.0);
+                (share * length, extent(&tick.label))
+            })
+            .collect();
+        let steps = || positions.windows(2).map(|pair| pair[1].0 - pair[0].0);
+        let shortest = steps().fold(f64::INFINITY, f64::min);
+        let widest = positions
+            .iter()
+            .map(|(_, extent)| *extent)
+            .fold(0.0, f64::max);
+        let mut every = 1;
+        if steps().all(|step| step - shortest < 0.1) {
+            while shortest * to_f64(every) < widest + gap {
+                every += 1;
+            }
+        }
+        let mut free_from = f64::NEG_INFINITY;
+        let labels = self.ticks.iter_mut().map(|tick| &mut tick.label);
+        let labelled = labels.filter(|label| !label.is_empty());
+        for (index, (label, (position, extent))) in labelled.zip(positions).enumerate() {
+            if index % every == 0 && position - extent / 2.0 > free_from {
+                free_from = position + extent / 2.0 + gap;
+            } else {
+                label.clear();
+            }
+        }
+    }
+
+    /// Returns the positions of the minor ticks.
+    pub(crate) fn minor_ticks(&self) -> impl Iterator<Item = f64> {
+        let small = |tick: &&Tick| tick.label.is_empty() && self.contains(tick.value);
+        self.ticks.iter().filter(small).map(|tick| tick.value)
+    }
+
+    /// Formats a heat map value with a fixed number of decimals, or of significant digits on a log scale.
+    pub(crate) fn format_cell(&self, value: f64, all_whole: bool) -> String {
+        match self.scale {
+            Scale::Log => self.style.value(value, 3),
+            Scale::Linear if all_whole && !self.style.has_suffix() => self.style.value(value, 15),
+            Scale::Linear => self.style.step(value, (self.high - self.low) / 500.0),
+        }
+    }
+
+    fn divide_linear(&mut self, ends: AxisLimits) {
+        if self.low > self.high {
+            (self.low, self.high) = (0.0, 1.0);
+        }
+        // Start at zero unless that would squeeze the data into the upper half.
+        if ends != AxisLimits::Exact && self.low > 0.0 && self.low <= self.high / 2.0 {
+            self.low = 0.0;
+        }
+        if self.low == self.high {
+            let around = if self.low == 0.0 {
+                1.0
+            } else {
+                self.low.abs() / 4.0
+            };
+            (self.low, self.high) = match self.low {
+                0.0 => (0.0, around),
+                middle => (middle - around, middle + around),
+            };
+        }
+        let span = self.high - self.low;
+        let steps = if ends == AxisLimits::AtTicks {
+            7.0
+        } else {
+            8.0
+        };
+        self.step = nice_step(span / steps);
+        match ends {
+            AxisLimits::AtTicks => {
+                self.low = (self.low / self.step + 1e-9).floor() * self.step;
+                self.high = (self.high / self.step - 1e-9).ceil() * self.step;
+            }
+            AxisLimits::Padded => {
+                self.low -= if self.low == 0.0 { 0.0 } else { span * 0.03 };
+                self.high += span * 0.03;
+            }
+            AxisLimits::Exact => {}
+        }
+        let mut index = (self.low / self.step - 1e-9).ceil();
+        while index * self.step <= self.high + span * 1e-9 {
+            // Adding 0.0 normalizes negative zero.
+            let value = index * self.step + 0.0;
+            let label = self.style.step(value, self.step);
+            self.ticks.push(Tick { value, label });
+            index += 1.0;
+        }
+    }
+
+    fn divide_log(&mut self, ends: AxisLimits) {
+        if self.low > self.high || self.low <= 0.0 {
+            (self.low, self.high) = (1.0, 10.0);
+        }
+        if ends != AxisLimits::Exact || self.low == self.high {
+            let span = ln(self.high) - ln(self.low);
+            // An axis that spans less than a factor of two might have no ticks.
+            let around = if span < 0.7 { 0.5 } else { span * 0.05 };
+            self.low = exp(ln(self.low) - around);
+            self.high = exp(ln(self.high) + around);
+        }
+        let (first, last) = (
+            decade(self.low * (1.0 - 1e-9)) + 1,
+            decade(self.high * (1.0 + 1e-9)),
+        );
+        let decades = last - first + 1;
+        if decades <= 2 {
+            self.divide_few_decades(first, last);
+        } else {
+            self.divide_decades(first, last);
+        }
+    }
+
+    /// Adds labeled ticks at powers of ten, and minor ticks if there is room.
+    fn divide_decades(&mut self, first: i32, last: i32) {
+        let every = (last - first) / 7 + 1;
+        let in_powers = self.powers(first, last);
+        for exponent in first - 1..=last {
+            let value = pow10(exponent);
+            let labelled = (exponent - first) % every == 0;
+            if exponent >= first && (labelled || every < 6) {
+                let label = match labelled {
+                    true if in_powers => power(decade(self.style.scaled(value) * (1.0 + 1e-9))),
+                    true => self.style.value(value, 3),
+                    false => String::new(),
+                };
+                self.ticks.push(Tick { value, label });
+            }
+            if every == 1 {
+                self.push_minor_ticks(exponent, &[2.0, 3.0, 4.0, 5.0, 6.0, 7.0, 8.0, 9.0]);
+            }
+        }
+    }
+
+    /// Adds labeled ticks at 1, 2 and 5 times each power of ten.
+    fn divide_few_decades(&mut self, first: i32, last: i32) {
+        for exponent in first - 1..=last {
+            for factor in [1.0, 2.0, 5.0] {
+                let value = factor * pow10(exponent);
+                if self.fraction(value).is_some() {
+                    let label = self.style.value(value, 3);
+                    self.ticks.push(Tick { value, label });
+                }
+            }
+            self.push_minor_ticks(exponent, &[3.0, 4.0, 6.0, 7.0, 8.0, 9.0]);
+        }
+    }
+
+    fn push_minor_ticks(&mut self, exponent: i32, factors: &[f64]) {
+        for factor in factors {
+            let value = factor * pow10(exponent);
+            if self.fraction(value).is_some() {
+                self.ticks.push(Tick {
+                    value,
+                    label: String::new(),
+                });
+            }
+        }
+    }
+
+    /// Returns whether all labels use exponents (10², 10³) because some would be too long otherwise.
+    fn powers(&mut self, first: i32, last: i32) -> bool {
+        let scaled = |exponent| decade(self.style.scaled(pow10(exponent)) * (1.0 + 1e-9));
+        if self.style.is_percentage() {
+            return false;
+        }
+        let long =
+            scaled(first) < -2 || scaled(last) > 3 || self.high >= 1e4 && self.style.has_suffix();
+        if long {
+            self.style.drop_suffix();
+        }
+        long
+    }
+
+    /// Uses the sampled values as ticks if there are at most 12.
+    fn use_samples(&mut self, axis: &Axis) {
+        let placed: Vec<f64> = axis
+            .ticks
+            .iter()
+            .copied()
+            .filter(|value| self.fraction(*value).is_some())
+            .collect();
+        if placed.is_empty() || placed.len() > 12 {
+            return;
+        }
+        let style = NumberFormat::exact(&axis.unit, self.high);
+        self.ticks = placed
+            .into_iter()
+            .map(|value| Tick {
+                value,
+                label: style.value(value, 6),
+            })
+            .collect();
+        self.style = style;
+    }
+}
+
+impl Ranged for AxisMapping {
+    type FormatOption = NoDefaultFormatting;
+    type ValueType = f64;
+
+    /// Maps a value to backend units. Plotters uses the host's logarithm, whose last bit may vary, but the rounded
+    /// result does not.
+    fn map(&self, value: &f64, limit: (i32, i32)) -> i32 {
+        match self.scale {
+            Scale::Linear => RangedCoordf64::from(self.low..self.high).map(value, limit),
+            Scale::Log => LogCoord::from((self.low..self.high).log_scale()).map(value, limit),
+        }
+    }
+
+    /// Returns the labeled ticks. Minor ticks have no grid lines.
+    fn key_points<Hint: KeyPointHint>(&self, hint: Hint) -> Vec<f64> {
+        if hint.weight().allow_light_points() {
+            return Vec::new();
+        }
+        let labelled = self.ticks.iter().filter(|tick| !tick.label.is_empty());
+        labelled.map(|tick| tick.value).collect()
+    }
+
+    fn range(&self) -> Range<f64> {
+        self.low..self.high
+    }
+}
+
+impl ValueFormatter<f64> for AxisMapping {
+    fn format_ext(&self, value: &f64) -> String {
+        let tick = self.ticks.iter().find(|tick| tick.value == *value);
+        tick.map_or_else(String::new, |tick| tick.label.clone())
+    }
+}
+
+/// Returns whether a value can be plotted on this scale. The bounds prevent overflow in axis arithmetic and are far
+/// beyond any real measurement.
+pub(crate) fn is_plottable(scale: Scale, value: f64) -> bool {
+    value.abs() < 1e150 && (scale == Scale::Linear || value > 1e-150)
+}
+
+/// Returns the smallest value of at least `least` that is 1, 2 or 5 times a power of ten.
+fn nice_step(least: f64) -> f64 {
+    let ten = pow10(decade(least));
+    let found = [1.0, 2.0, 5.0]
+        .into_iter()
+        .find(|factor| factor * ten >= least * (1.0 - 1e-9));
+    found.unwrap_or(10.0) * ten
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::chart::Unit;
+
+    fn labels(axis: &Axis, values: &[f64]) -> Vec<String> {
+        let mapping = AxisMapping::new(axis, values.iter().copied(), AxisLimits::AtTicks);
+        let labels = mapping.ticks.into_iter().map(|tick| tick.label);
+        labels.filter(|label| !label.is_empty()).collect()
+    }
+
+    #[test]
+    fn log_axes_have_powers_or_plain_numbers_but_not_both() {
+        let axis = Axis::log("messages");
+        assert_eq!(
+            labels(&axis, &[3.0, 300.0]),
+            ["5", "10", "20", "50", "100", "200"]
+        );
+        assert_eq!(labels(&axis, &[1.0, 1500.0]), ["1", "10", "100", "1000"]);
+        assert_eq!(
+            labels(&axis, &[12.0, 1e6]),
+            ["10", "10²", "10³", "10⁴", "10⁵", "10⁶"]
+        );
+        assert_eq!(labels(&axis, &[12e3, 60e3]), ["20k", "50k"]);
+    }
+
+    #[test]
+    fn duration_axis_scales_its_unit() {
+        let axis = Axis::linear("latency").with_unit(Unit::Nanoseconds);
+        assert_eq!(
+            labels(&axis, &[1e6, 9.5e6]),
+            ["0", "2", "4", "6", "8", "10"]
+        );
+        let mapping = AxisMapping::new(&axis, [1e6, 9.5e6].into_iter(), AxisLimits::AtTicks);
+        assert_eq!(mapping.title, "latency (ms)");
+    }
+
+    #[test]
+    fn few_sampled_values_are_the_ticks() {
+        let axis = Axis::log("n").with_ticks(vec![4.0, 64.0, 16_384.0]);
+        assert_eq!(
+            labels(&axis, &[4.0, 16_384.0]),
+            ["4", "64", "16\u{202f}384"]
+        );
+    }
+
+    #[test]
+    fn overlapping_labels_are_removed() {
+        let left = |mut mapping: AxisMapping| {
+            mapping.remove_overlapping_labels(100.0, |_| 15.0, 5.0);
+            let labels = mapping.ticks.into_iter().map(|tick| tick.label);
+            labels.filter(|label| !label.is_empty()).collect::<String>()
+        };
+        let names: Vec<String> = "abcdefgh".chars().map(String::from).collect();
+        assert_eq!(
+            left(AxisMapping::categorical(&names, &Axis::default())),
+            "aceg"
+        );
+        let axis = Axis::linear("n").with_ticks(vec![1.0, 5.0, 6.0, 9.0]);
+        let mapping = AxisMapping::new(&axis, [0.0, 10.0].into_iter(), AxisLimits::Exact);
+        assert_eq!(left(mapping), "159");
+    }
+
+    #[test]
+    fn a_log_axis_has_no_zero() {
+        let mapping = AxisMapping::new(
+            &Axis::log("n"),
+            [0.0, 1.0, 100.0].into_iter(),
+            AxisLimits::Padded,
+        );
+        assert_eq!(mapping.fraction(0.0), None);
+        assert!(
+            mapping
+                .fraction(1.0)
+                .is_some_and(|share| share > 0.0 && share < 0.1)
+        );
+    }
+
+    /// Empty, single-value and constant data must not cause a division by zero.
+    #[test]
+    fn every_set_of_values_has_an_axis() {
+        for axis in [Axis::linear("x"), Axis::log("x")] {
+            for values in [
+                &[][..],
+                &[0.0],
+                &[5.0, 5.0],
+                &[f64::NAN],
+                &[-3.0],
+                &[1e-300, 1e-140, 1e140, 1e300],
+            ] {
+                for ends in [AxisLimits::AtTicks, AxisLimits::Padded, AxisLimits::Exact] {
+                    let mapping = AxisMapping::new(&axis, values.iter().copied(), ends);
+                    assert!(mapping.ticks.len() < 300, "{axis:?} {values:?}");
+                    for value in values
+                        .iter()
+                        .filter(|value| is_plottable(axis.scale, **value))
+                    {
+                        assert!(
+                            mapping.fraction(*value).is_some(),
+                            "{axis:?} {values:?} {ends:?}"
+                        );
+                    }
+                }
+            }
+        }
+    }
+}
